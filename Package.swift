@@ -40,6 +40,13 @@ func tests(
         name: name, dependencies: dependencies, exclude: exclude, resources: resources, swiftSettings: strict)
 }
 
+/// The trait of each system library that a program can do without. docs/client.md describes them.
+let traits = ["CZlib": "Gzip", "CSnappy": "Snappy", "CLZ4": "LZ4", "CZstd": "Zstd", "CLiburing": "IOUring"]
+
+func optional(_ name: String) -> Target.Dependency {
+    .target(name: name, condition: traits[name].flatMap { .when(traits: [$0]) })
+}
+
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "SystemIO", "RecordFormat", "Settings", "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
@@ -61,6 +68,7 @@ let package = Package(
         .library(name: "DMQClient", targets: ["DMQClient"]),
         .library(name: "EmbeddedBroker", targets: ["EmbeddedBroker"]),
     ],
+    traits: Set(traits.values.map { Trait(name: $0) } + [.default(enabledTraits: Set(traits.values))]),
     targets: [
         // Level 0: system libraries, C shims, vocabulary.
         .systemLibrary(name: "CLiburing", pkgConfig: "liburing", providers: [.apt(["liburing-dev"])]),
@@ -72,7 +80,7 @@ let package = Package(
             name: "CMicrohttpd", pkgConfig: "libmicrohttpd", providers: [.apt(["libmicrohttpd-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
-        .systemLibrary(name: "CCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
+        .systemLibrary(name: "CCurl"),
         .systemLibrary(name: "CLinux"),
         .target(name: "CShims", cSettings: optimized),
         // The pages of the web console, which the compiler embeds.
@@ -80,8 +88,10 @@ let package = Package(
         library("Base"),
 
         // Level 1: the kernel, and the bytes.
-        library("SystemIO", ["Base", "CLiburing", "CLinux", "COpenSSL", "CShims"]),
-        library("RecordFormat", ["Base", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
+        library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
+        library(
+            "RecordFormat",
+            ["Base", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"), "CShims"]),
         library("Settings", ["Base"]),
 
         // Level 2: the storage engine.
@@ -107,9 +117,11 @@ let package = Package(
 
         // Level 3: how nodes and clients ask nodes.
         library("NodeLinks", ["Base", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
-        library(
-            "DMQClient",
-            ["Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks"]),
+        .target(
+            name: "DMQClient",
+            dependencies: [
+                "Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks",
+            ], exclude: ["PublicInterface.txt"], swiftSettings: strict + unchecked),
 
         // Level 4: who decides what the metadata says.
         library(

@@ -6,12 +6,13 @@ import PackageDescription
 //
 //     .package(url: "https://github.com/…/dmq.git", from: "…")
 //
-// Here it is the folder above, or the repository that tools/examples names.
+// Here it is the folder above, or the repository that tools/examples names. Without traits the client needs
+// only OpenSSL; `traits: ["LZ4", "Zstd"]` would add these codecs.
 let dmq: Package.Dependency =
     if let url = Context.environment["DMQ_REPOSITORY"], let version = Context.environment["DMQ_VERSION"] {
-        .package(url: url, exact: Version(stringLiteral: version))
+        .package(url: url, exact: Version(stringLiteral: version), traits: [])
     } else {
-        .package(name: "dmq", path: "..")
+        .package(name: "dmq", path: "..", traits: [])
     }
 
 let client: Target.Dependency = .product(name: "DMQClient", package: "dmq")

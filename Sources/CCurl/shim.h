@@ -3,20 +3,40 @@
 // It is loaded with the first request. Two dozen other libraries come with it, for which every start of a
 // program would wait.
 #pragma once
-#include <curl/curl.h>
 #include <dlfcn.h>
 #include <string.h>
 
+// The part of the ABI of libcurl.so.4 that is used, so that programs with the client build without its
+// headers.
+typedef void CURL;
+typedef enum { CURLE_OK = 0, CURLE_WRITE_ERROR = 23, CURLE_OUT_OF_MEMORY = 27 } CURLcode;
+struct curl_slist;
+enum {
+    CURL_GLOBAL_DEFAULT = 3,
+    CURLOPT_NOSIGNAL = 99,
+    CURLOPT_TIMEOUT_MS = 155,
+    CURLOPT_CONNECTTIMEOUT_MS = 156,
+    CURLOPT_WRITEDATA = 10001,
+    CURLOPT_URL = 10002,
+    CURLOPT_POSTFIELDS = 10015,
+    CURLOPT_USERAGENT = 10018,
+    CURLOPT_HTTPHEADER = 10023,
+    CURLOPT_CAINFO = 10065,
+    CURLOPT_PROTOCOLS_STR = 10318,
+    CURLOPT_WRITEFUNCTION = 20011,
+    CURLINFO_RESPONSE_CODE = 0x200002,
+};
+
 struct dmq_curl {
-    __typeof__(curl_global_init) *prepare;
-    __typeof__(curl_easy_init) *make;
-    __typeof__(curl_easy_setopt) *set;
-    __typeof__(curl_easy_perform) *perform;
-    __typeof__(curl_easy_getinfo) *get;
-    __typeof__(curl_easy_cleanup) *end;
-    __typeof__(curl_easy_strerror) *text;
-    __typeof__(curl_slist_append) *add;
-    __typeof__(curl_slist_free_all) *forget;
+    CURLcode (*prepare)(long flags);
+    CURL *(*make)(void);
+    CURLcode (*set)(CURL *handle, int option, ...);
+    CURLcode (*perform)(CURL *handle);
+    CURLcode (*get)(CURL *handle, int item, ...);
+    void (*end)(CURL *handle);
+    const char *(*text)(CURLcode code);
+    struct curl_slist *(*add)(struct curl_slist *list, const char *line);
+    void (*forget)(struct curl_slist *list);
 };
 
 // A variable outside of a function would be missing in what Swift compiles.

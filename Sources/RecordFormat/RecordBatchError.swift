@@ -75,6 +75,8 @@ public enum DecompressionDefect: Hashable, Sendable {
     case trailingBytes
     /// The stream wants a larger window (zstd) than is allowed: 128 MiB.
     case windowTooLarge
+    /// The package trait of the codec is not enabled.
+    case notBuilt
 }
 
 extension RecordBatchError: CustomStringConvertible {
@@ -153,6 +155,7 @@ extension DecompressionDefect: CustomStringConvertible {
         case .outOfMemory: "there is not enough memory"
         case .trailingBytes: "bytes follow the end of the compressed data"
         case .windowTooLarge: "decompressing them takes a window of more than 128 MiB"
+        case .notBuilt: "the program was built without this codec; enable its trait of the package dmq"
         }
     }
 }

@@ -1,3 +1,4 @@
+#if IOUring
 internal import Base
 internal import CLiburing
 internal import CShims
@@ -305,3 +306,4 @@ public final class SubmissionRing {
     /// Completions taken at once: their pointers fit on the stack.
     public static let drainBatch = 64
 }
+#endif

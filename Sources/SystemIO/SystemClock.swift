@@ -1,5 +1,4 @@
 public import Base
-internal import CLiburing
 internal import Glibc
 
 /// The machine's clocks.

@@ -25,3 +25,16 @@ import Testing
     await client.close()
     await broker.stop()
 }
+
+/// This package enables no traits of dmq.
+@Test func codecsNeedTheirTraits() async throws {
+    let broker = try await EmbeddedBroker()
+    let client = try Client(ClientConfiguration(bootstrapServers: [broker.address]))
+    var configuration = ProducerConfiguration()
+    configuration.codec = .zstd
+    let error = #expect(throws: ClientError.self) { try Producer(client, configuration) }
+    #expect(error?.description.contains("enable its trait") == true)
+
+    await client.close()
+    await broker.stop()
+}

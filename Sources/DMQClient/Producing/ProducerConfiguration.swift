@@ -75,6 +75,10 @@ public struct ProducerConfiguration: Sendable {
                 setting: "linger", value: "\(lingerMilliseconds) ms",
                 reason: "0 up to the delivery time-out (\(deliveryMilliseconds) ms) are possible")
         }
+        if !codec.isAvailable {
+            throw .configuration(
+                setting: "codec", value: "\(codec)", reason: "\(DecompressionDefect.notBuilt)")
+        }
         if let level = compressionLevel, codec.levels?.contains(level) != true {
             throw .configuration(
                 setting: "compression level", value: "\(level)",

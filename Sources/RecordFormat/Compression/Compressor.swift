@@ -7,6 +7,8 @@ public enum CompressionError: Error, Hashable, Sendable, CustomStringConvertible
     case outOfMemory
     /// The codec's library reported an error that its documentation does not foresee here.
     case refused(codec: CompressionCodec)
+    /// The package trait of the codec is not enabled.
+    case notBuilt(codec: CompressionCodec)
 
     public var description: String {
         switch self {
@@ -17,16 +19,36 @@ public enum CompressionError: Error, Hashable, Sendable, CustomStringConvertible
         case .tooLarge(let count): "\(count) bytes of records are more than a batch can hold"
         case .outOfMemory: "there is not enough memory to compress a batch"
         case .refused(let codec): "the library for \(codec) could not compress a batch"
+        case .notBuilt(let codec): "\(codec) is unavailable: \(DecompressionDefect.notBuilt)"
         }
     }
 }
 
 /// Why an encoder stopped.
 enum EncoderFailure: Error {
-    case tooLarge, outOfMemory, refused
+    case tooLarge, outOfMemory, refused, notBuilt
 }
 
 extension CompressionCodec {
+    /// Whether this build includes the codec. Each codec is a package trait.
+    public var isAvailable: Bool {
+        switch self {
+        #if !Gzip
+        case .gzip: return false
+        #endif
+        #if !Snappy
+        case .snappy: return false
+        #endif
+        #if !LZ4
+        case .lz4: return false
+        #endif
+        #if !Zstd
+        case .zstd: return false
+        #endif
+        default: return true
+        }
+    }
+
     /// The levels that the codec has, as Kafka's `compression.<codec>.level` allows them; nil where it has
     /// none.
     public var levels: ClosedRange<Int>? {
@@ -57,9 +79,15 @@ public final class Compressor {
     static let maximumByteCount = Int(Int32.max) - RecordBatchHeader.byteCount
 
     private let scratch = ScratchBuffer()
+    #if Gzip
     private var gzip: GzipEncoder?
+    #endif
+    #if LZ4
     private var lz4: LZ4Encoder?
+    #endif
+    #if Zstd
     private var zstd: ZstdEncoder?
+    #endif
 
     public init() {}
 
@@ -83,6 +111,7 @@ public final class Compressor {
             case .tooLarge: throw .tooLarge(byteCount: bytes.byteCount)
             case .outOfMemory: throw .outOfMemory
             case .refused: throw .refused(codec: codec)
+            case .notBuilt: throw .notBuilt(codec: codec)
             }
         }
         let output = scratch
@@ -94,19 +123,30 @@ public final class Compressor {
     ) throws(EncoderFailure) {
         switch codec {
         case .none: break
+        #if Gzip
         case .gzip:
             if gzip?.isFor(level: level) != true { gzip = GzipEncoder(level: level) }
             guard let gzip else { throw .outOfMemory }
             try gzip.encode(input, into: scratch)
+        #endif
+        #if Snappy
         case .snappy: try SnappyFraming.encode(input, into: scratch)
+        #endif
+        #if LZ4
         case .lz4:
             if lz4 == nil { lz4 = LZ4Encoder() }
             guard let lz4 else { throw .outOfMemory }
             try lz4.encode(input, level: level, into: scratch)
+        #endif
+        #if Zstd
         case .zstd:
             if zstd == nil { zstd = ZstdEncoder() }
             guard let zstd else { throw .outOfMemory }
             try zstd.encode(input, level: level, into: scratch)
+        #endif
+        #if !(Gzip && Snappy && LZ4 && Zstd)
+        default: throw .notBuilt
+        #endif
         }
     }
 }

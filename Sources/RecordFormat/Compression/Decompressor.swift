@@ -14,9 +14,15 @@ public final class Decompressor {
     public let maximumByteCount: Int
 
     private var scratch = ScratchBuffer()
+    #if Gzip
     private var gzip: GzipDecoder?
+    #endif
+    #if LZ4
     private var lz4: LZ4Decoder?
+    #endif
+    #if Zstd
     private var zstd: ZstdDecoder?
+    #endif
 
     /// - Parameter maximumByteCount: bytes that the records of one batch may take decompressed.
     public init(maximumByteCount: Int = Decompressor.defaultMaximumByteCount) {
@@ -56,19 +62,30 @@ public final class Decompressor {
     private func run(_ codec: CompressionCodec, _ input: UnsafeRawBufferPointer) throws(DecoderFailure) {
         switch codec {
         case .none: try copy(input)
+        #if Gzip
         case .gzip:
             if gzip == nil { gzip = GzipDecoder() }
             guard let gzip else { throw .defect(.outOfMemory) }
             try gzip.decode(input, into: scratch)
+        #endif
+        #if Snappy
         case .snappy: try SnappyFraming.decode(input, into: scratch)
+        #endif
+        #if LZ4
         case .lz4:
             if lz4 == nil { lz4 = LZ4Decoder() }
             guard let lz4 else { throw .defect(.outOfMemory) }
             try lz4.decode(input, into: scratch)
+        #endif
+        #if Zstd
         case .zstd:
             if zstd == nil { zstd = ZstdDecoder() }
             guard let zstd else { throw .defect(.outOfMemory) }
             try zstd.decode(input, into: scratch)
+        #endif
+        #if !(Gzip && Snappy && LZ4 && Zstd)
+        default: throw .defect(.notBuilt)
+        #endif
         }
     }
 

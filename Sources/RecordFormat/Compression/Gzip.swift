@@ -1,3 +1,4 @@
+#if Gzip
 internal import CZlib
 
 /// Reads gzip (RFC 1952): one member or several after each other, each with its checksum and length checked
@@ -96,3 +97,4 @@ final class GzipEncoder {
         _ = output.collected(Int(offered - stream.pointee.avail_out))
     }
 }
+#endif

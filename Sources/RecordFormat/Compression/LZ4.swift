@@ -1,3 +1,4 @@
+#if LZ4
 internal import CLZ4
 
 /// Reads one LZ4 frame: linked or independent blocks of any size, with or without content size and checksums,
@@ -101,3 +102,4 @@ final class LZ4Encoder {
         _ = output.collected(written)
     }
 }
+#endif

@@ -10,6 +10,7 @@
 // the magic is read as that. Streams may be joined: where a block's length is due, the header may stand
 // again.
 
+#if Snappy
 internal import CSnappy
 
 /// Reads and writes snappy in Kafka's framing; also reads a raw snappy block.
@@ -94,3 +95,4 @@ enum SnappyFraming {
         _ = output.collected(written)
     }
 }
+#endif

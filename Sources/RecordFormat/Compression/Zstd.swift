@@ -1,3 +1,4 @@
+#if Zstd
 internal import CZstd
 
 /// Reads Zstandard frames, one or several after each other.
@@ -81,3 +82,4 @@ final class ZstdEncoder {
         _ = output.collected(written)
     }
 }
+#endif

@@ -14,12 +14,18 @@ public enum AppendQueues {
     /// - Returns: a queue for one thread: the first that submits or polls.
     /// - Throws: what the kernel answered, when the choice leaves nothing else to try.
     public static func make(_ choice: AppendQueueChoice, log: Logger) throws(IOError) -> any AppendQueue {
+        #if IOUring
         try make(choice, log: log) { () throws(IOError) in
             if let refusal = SubmissionRing.refusal { throw refusal }
             return try RingAppendQueue()
         }
+        #else
+        if choice == .ioUring { throw IOError(.ring, "a build without the trait IOUring", .notSupported) }
+        return try EpollAppendQueue()
+        #endif
     }
 
+    #if IOUring
     /// The same with another way to a ring, so that a test can play a kernel that refuses it.
     static func make(
         _ choice: AppendQueueChoice, log: Logger, ring: () throws(IOError) -> RingAppendQueue
@@ -49,4 +55,5 @@ public enum AppendQueues {
             return queue
         }
     }
+    #endif
 }

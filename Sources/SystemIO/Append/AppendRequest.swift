@@ -1,5 +1,4 @@
 internal import Base
-internal import CLiburing
 internal import CLinux
 internal import Glibc
 

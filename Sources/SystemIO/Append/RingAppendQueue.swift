@@ -1,5 +1,5 @@
+#if IOUring
 internal import Base
-internal import CLiburing
 internal import CLinux
 internal import Glibc
 
@@ -362,3 +362,4 @@ extension UInt64 {
         return isTooBig ? .max : sum
     }
 }
+#endif

@@ -135,9 +135,15 @@ public enum NetworkBackends {
     public static func make(
         _ choice: NetworkChoice, pool: BufferPool, log: Logger
     ) throws(IOError) -> any NetworkBackend {
+        #if IOUring
         try make(choice, pool: pool, log: log) { () throws(IOError) in try RingPoller() }
+        #else
+        if choice == .ioUring { throw IOError(.ring, "a build without the trait IOUring", .notSupported) }
+        return ReadinessNetwork(try EpollPoller(), pool: pool)
+        #endif
     }
 
+    #if IOUring
     /// The same with another way to a ring, so that a test can play a kernel that refuses it.
     static func make(
         _ choice: NetworkChoice, pool: BufferPool, log: Logger, ring: () throws(IOError) -> RingPoller
@@ -166,6 +172,7 @@ public enum NetworkBackends {
             return ReadinessNetwork(poller, pool: pool)
         }
     }
+    #endif
 }
 
 /// The memory that frames are received into many at a time: one buffer after the other, each filled from its

@@ -1,3 +1,4 @@
+#if IOUring
 internal import Base
 
 /// Readiness by a ring: connections by polls that stay (multishot), what is watched by its level by polls
@@ -222,3 +223,4 @@ final class RingPoller: ReadinessPoller {
 
     private static let canceled = -Errno.canceled.rawValue
 }
+#endif

@@ -1,6 +1,4 @@
 internal import Base
-// For SOCK_STREAM: which of both modules it belongs to depends on what is compiled together.
-internal import CLiburing
 internal import CLinux
 internal import Glibc
 

@@ -1,5 +1,4 @@
 public import Base
-internal import CLiburing
 internal import CLinux
 internal import Glibc
 
