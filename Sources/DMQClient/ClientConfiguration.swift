@@ -4,6 +4,7 @@ public import Security
 public import SystemIO
 
 // Types of other modules that programs use with the client, so that `import DMQClient` is enough.
+@_exported public import enum Base.LogFormat
 @_exported public import enum Base.LogLevel
 @_exported public import protocol Base.LogSink
 @_exported public import struct Base.Logger
@@ -13,8 +14,11 @@ public import SystemIO
 @_exported public import struct NodeLinks.NodeAddress
 @_exported public import enum RecordFormat.CompressionCodec
 @_exported public import class RecordFormat.Decompressor
+@_exported public import struct RecordFormat.DirectoryID
 @_exported public import struct RecordFormat.LeaderEpoch
 @_exported public import struct RecordFormat.Offset
+@_exported public import struct RecordFormat.ProducerEpoch
+@_exported public import struct RecordFormat.ProducerID
 @_exported public import struct RecordFormat.Record
 @_exported public import struct RecordFormat.RecordHeader
 @_exported public import struct RecordFormat.RecordView
@@ -22,7 +26,15 @@ public import SystemIO
 @_exported public import enum RecordFormat.TimestampType
 @_exported public import struct RecordFormat.TopicID
 @_exported public import struct RecordFormat.TopicPartition
+@_exported public import struct RecordFormat.UniqueID
+@_exported public import struct Security.AccessControlEntry
+@_exported public import enum Security.AccessOperation
+@_exported public import struct Security.HostPattern
+@_exported public import struct Security.Principal
+@_exported public import enum Security.ResourceType
 @_exported public import class Security.SaslLogin
+@_exported public import enum Security.SaslMechanism
+@_exported public import enum Security.ScramMechanism
 @_exported public import class SystemIO.TLSKeys
 
 /// Settings of a client. Times are in milliseconds.

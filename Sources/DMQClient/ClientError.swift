@@ -46,6 +46,15 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     /// Another producer has taken the transactional ID over, or the coordinator has ended a transaction that
     /// took too long. This producer cannot continue.
     case producerFenced(transactionalID: String)
+    /// The coordination session has ended, or could not be renewed for its time-out. Its leases and keys are
+    /// lost.
+    case sessionEnded(UniqueID)
+    /// The key does not have the expected version.
+    case versionConflict(key: String)
+    /// The response to a change of a key was lost: the key may be changed or not.
+    case keyUncertain(key: String, lastError: String)
+    /// The task was cancelled. A record that was enqueued, or a request that was sent, may still take effect.
+    case cancelled
     /// The client was closed.
     case closed
     /// The operating system refused descriptors, threads or memory.
@@ -164,6 +173,10 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
             "the transaction of \(id) may be committed or aborted (last: \(lastError))"
         case .producerFenced(let id):
             "another producer has taken the transactional ID \(id) over, or its transaction took too long"
+        case .sessionEnded(let id): "session \(id) has ended"
+        case .versionConflict(let key): "key \(key) does not have the expected version"
+        case .keyUncertain(let key, let last): "key \(key) may or may not have been changed (last: \(last))"
+        case .cancelled: "the task was cancelled"
         case .closed: "the client was closed"
         case .system(let reason): reason
         }
@@ -186,6 +199,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
                 : "see dmq cluster health, or allow more time"
         case .uncertain: "look into the topic before sending them again"
         case .recordTooLarge: "raise the producer's request size and the topic's max.message.bytes"
+        case .corrupt(_, _, .decompressionFailed(_, .notBuilt)): ""
         case .corrupt: "check the broker's disk with dmq-dump-log --verify, or go on behind the batch"
         case .positionOutOfRange: "begin at the earliest or the latest offset"
         case .refused(_, _, _, let code, _): ErrorRemedy.text(code)
@@ -194,7 +208,9 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
         case .transactionUncertain: "look into the topics before repeating it"
         case .producerFenced: "make sure that one program has the ID, and make a new producer"
         case .memberReplaced: "give each member an instance ID of its own"
-        case .configuration, .tls, .compression, .closed, .system: ""
+        case .sessionEnded: "begin a new session, and take its leases again"
+        case .versionConflict, .keyUncertain: "read the key, and decide again"
+        case .configuration, .tls, .compression, .cancelled, .closed, .system: ""
         }
     }
 

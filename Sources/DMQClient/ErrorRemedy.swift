@@ -47,6 +47,7 @@ enum ErrorRemedy {
         .alterClientQuotas: "2.6", .updateFeatures: "3.3", .describeCluster: "2.8", .describeProducers: "2.8",
         .unregisterBroker: "3.3", .describeTransactions: "3.0", .listTransactions: "3.0",
         .describeQuorum: "3.3", .addRaftVoter: "3.9", .removeRaftVoter: "3.9",
+        .describeTopicPartitions: "3.8", .listConfigResources: "4.1",
     ]
 
     static func text(_ code: ErrorCode) -> String {

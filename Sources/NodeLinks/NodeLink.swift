@@ -279,7 +279,8 @@ public final class NodeLink: RPCChannelDelegate {
             return negotiate(version: min(own?.maxVersion ?? 0, version - 1))
         }
         if response.errorCode != .none { return drop("ApiVersions failed with \(response.errorCode.name)") }
-        versions = [:]
+        // ApiVersions does not list dmq's own API. Other brokers close the connection when it is used.
+        versions = [APIKey.coordinate.rawValue: 0...0]
         for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
             versions[entry.apiKey] = entry.minVersion...entry.maxVersion
         }

@@ -1,8 +1,8 @@
 internal import KafkaProtocol
 internal import Security
 
-/// Coordinate: sessions, leases and keys of users. An API of dmq's own, for its nodes and their REST
-/// interface.
+/// Coordinate: sessions, leases and keys of users. An API of dmq's own, for its nodes, their REST
+/// interface and the Swift client.
 enum CoordinateHandler {
     static let served = [
         ServedAPI(0...0, .cluster(.describe), [.unlisted, .inEnvelopes]) {

@@ -63,7 +63,7 @@ struct CoordinationClient {
         }
     }
 
-    /// In an Envelope, because links between nodes carry only APIs that ApiVersions names.
+    /// In an Envelope, like other requests that nodes forward to the controller.
     private static func forward(
         _ request: CoordinateRequest, _ host: ControllerHost, to leader: Int32, at address: NodeAddress,
         _ done: @escaping (CoordinateResponse) -> Void

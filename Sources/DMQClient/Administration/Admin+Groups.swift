@@ -238,6 +238,15 @@ extension Admin {
             code: { $0.results.first?.errorCode ?? .unknownServerError }, { _, _ in true })
     }
 
+    /// Removes a static member from a group, so that the others get its partitions before its session ends.
+    public func removeMember(instanceID: String, from group: String) async throws(ClientError) {
+        let _: Bool = try await askCoordinator(
+            of: group, LeaveGroupRequest(groupID: group, members: [.init(groupInstanceID: instanceID)]),
+            versions: 3...LeaveGroupRequest.versions.upperBound,
+            code: { $0.errorCode == .none ? $0.members.first?.errorCode ?? .none : $0.errorCode },
+            { _, _ in true })
+    }
+
     // MARK: Offsets
 
     /// The committed offsets of a group.

@@ -4,7 +4,20 @@ internal import RecordFormat
 internal import Transport
 
 extension Admin {
-    /// The settings of a topic or a broker, by name.
+    /// The topics, brokers, groups and other resources that have settings.
+    public func listConfigResources() async throws(ClientError) -> [ConfigResource] {
+        // Version 0 lists only subscriptions to client metrics.
+        try await ask(
+            ListConfigResourcesRequest(), to: .any, versions: 1...1,
+            refusal: { Self.failure(.listConfigResources, $1, "the cluster", $0.errorCode, nil) },
+            { response, _ in
+                response.configResources.compactMap {
+                    ConfigResource(kind: $0.resourceType, name: $0.resourceName)
+                }
+            })
+    }
+
+    /// The settings of a resource, by name.
     /// - Parameters:
     ///   - names: nil for all.
     ///   - documentation: whether to include descriptions. Brokers before Kafka 2.6 have none.
@@ -127,8 +140,10 @@ extension Admin {
 
     /// Only the broker itself knows its settings; those of topics are known to all brokers.
     private static func place(of resource: ConfigResource) -> BrokerChoice {
-        if case .broker(let id?) = resource { return .node(id) }
-        return .any
+        switch resource {
+        case .broker(let id?), .brokerLogger(let id): .node(id)
+        default: .any
+        }
     }
 
     // MARK: Brokers

@@ -180,7 +180,7 @@ extension Admin {
             }, { _, _ in true })
     }
 
-    private static func leader(
+    static func leader(
         of partition: TopicPartition, _ topic: TopicDescription
     ) throws(ClientError) -> Int32 {
         guard let described = topic.partitions.first(where: { $0.partition == partition.partition }) else {

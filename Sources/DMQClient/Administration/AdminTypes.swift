@@ -40,17 +40,38 @@ public enum ConfigResource: Hashable, Sendable, CustomStringConvertible {
     case topic(String)
     /// One broker; nil: the defaults of all brokers.
     case broker(Int32?)
+    /// The log levels of a broker.
+    case brokerLogger(Int32)
+    /// A subscription to metrics of clients (KIP-714).
+    case clientMetrics(String)
+    case group(String)
+
+    /// Nil for a kind that this client does not know.
+    init?(kind: Int8, name: String) {
+        switch (kind, Int32(name)) {
+        case (2, _): self = .topic(name)
+        case (4, let id): self = .broker(id)
+        case (8, let id?): self = .brokerLogger(id)
+        case (16, _): self = .clientMetrics(name)
+        case (32, _): self = .group(name)
+        default: return nil
+        }
+    }
 
     var kind: Int8 {
         switch self {
         case .topic: 2
         case .broker: 4
+        case .brokerLogger: 8
+        case .clientMetrics: 16
+        case .group: 32
         }
     }
 
     var name: String {
         switch self {
-        case .topic(let name): name
+        case .topic(let name), .clientMetrics(let name), .group(let name): name
+        case .brokerLogger(let id): String(id)
         case .broker(let id): id.map { String($0) } ?? ""
         }
     }
@@ -59,6 +80,9 @@ public enum ConfigResource: Hashable, Sendable, CustomStringConvertible {
         switch self {
         case .topic(let name): "topic \(name)"
         case .broker(let id): id.map { "broker \($0)" } ?? "all brokers"
+        case .brokerLogger(let id): "the loggers of broker \(id)"
+        case .clientMetrics(let name): "client metrics subscription \(name)"
+        case .group(let name): "group \(name)"
         }
     }
 }

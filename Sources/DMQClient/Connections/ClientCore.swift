@@ -33,16 +33,20 @@ final class ClientCore: @unchecked Sendable {
     private let resolver = NameResolver()
     private var nodes: [Int32: NodeLink] = [:]
     private var bootstrapConnections: [NodeLink] = []
+    /// Unused connections for requests that need one to themselves.
+    private var spareConnections: [NodeLink] = []
     private var nextBootstrap = 0
     private var random: SeededGenerator
     private(set) var isClosed = false
     /// Producers and consumers, which are closed with the client.
-    private var members: [ObjectIdentifier: any ClientMember] = [:]
+    private(set) var members: [ObjectIdentifier: any ClientMember] = [:]
     private var firstContact: FirstContact
     /// The latest failures to reach a broker, for the error of a request that gives up.
     private(set) var recentFailures: [String] = []
 
     private static let recentFailureLimit = 8
+    /// Enough for the watches and sessions of a program; more connections are closed after their request.
+    private static let spareConnectionLimit = 8
 
     init(_ configuration: ClientConfiguration, bootstrap: [NodeAddress], _ lane: Lane, seed: UInt64) {
         self.configuration = configuration
@@ -141,6 +145,20 @@ final class ClientCore: @unchecked Sendable {
         }
     }
 
+    /// A connection to some broker that no other request uses. The caller returns or closes it.
+    func takeExclusiveConnection(avoiding refused: Set<NodeAddress>) -> NodeLink? {
+        while let spare = spareConnections.popLast() {
+            if spare.isReady && !refused.contains(spare.address) { return spare }
+            spare.close()
+        }
+        return anyConnection(avoiding: refused).map { makeConnection($0.address, nodeID: $0.nodeID) }
+    }
+
+    func returnExclusiveConnection(_ connection: NodeLink) {
+        if spareConnections.count == Self.spareConnectionLimit { spareConnections.removeFirst().close() }
+        spareConnections.append(connection)
+    }
+
     /// Takes over the addresses of new metadata.
     func brokersChanged() {
         for (nodeID, connection) in nodes {
@@ -230,7 +248,8 @@ final class ClientCore: @unchecked Sendable {
         for member in members.values { member.clientClosed() }
         members = [:]
         for connection in nodes.values { connection.close() }
-        for connection in bootstrapConnections { connection.close() }
+        for connection in bootstrapConnections + spareConnections { connection.close() }
+        spareConnections = []
         nodes = [:]
         bootstrapConnections = []
         metadata.close()

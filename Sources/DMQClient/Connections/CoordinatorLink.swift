@@ -56,7 +56,7 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         code: @escaping (Request.Response) -> ErrorCode,
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
-        core.join(self)
+        if !isClosed { core.join(self) }
         CoordinatorCall(self, request, versions, adapt, limits, code, completion).attempt()
     }
 

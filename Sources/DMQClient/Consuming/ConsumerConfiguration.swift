@@ -68,6 +68,8 @@ public struct ConsumerRecord: Hashable, Sendable {
     }
 
     public var offset: Offset { record.offset }
+    /// The offset to commit once the record is handled.
+    public var nextOffset: Offset { record.offset + 1 }
     public var timestamp: Timestamp { record.timestamp }
     public var key: [UInt8]? { record.key }
     public var value: [UInt8]? { record.value }

@@ -151,7 +151,7 @@ public final class GroupConsumer: @unchecked Sendable {
     /// Commits the offset after a record.
     /// - Throws: `membershipLost` if another member may have the partition.
     public func commit(_ record: ConsumerRecord) async throws(ClientError) {
-        try await commit([record.partition: record.offset + 1])
+        try await commit([record.partition: record.nextOffset])
     }
 
     /// Commits the offset after a batch.

@@ -71,7 +71,8 @@ public final class Producer: @unchecked Sendable {
         if accumulator.knows(topic) { return }
         let accumulator = self.accumulator
         let milliseconds = configuration.topicMilliseconds
-        let _: Bool = try await client.perform { core, completion in
+        let _: Bool = try await client.performCancellably { core, pending in
+            let completion = pending.finish
             core.metadata.topic(topic, milliseconds: milliseconds, mayCreate: true) { result in
                 switch result {
                 case .success(let description) where description.partitions.isEmpty:
@@ -84,23 +85,34 @@ public final class Producer: @unchecked Sendable {
                 case .failure(let error): completion(.failure(error))
                 }
             }
+            return nil
         }
     }
 
-    /// Waits until the buffer has room.
+    /// Waits until the buffer has room, also in a cancelled task.
     /// - Parameter byteCount: the size of the record's key, value and headers together.
-    public func room(byteCount: Int = 0) async {
-        let accumulator = self.accumulator
-        let bound = ProducerBatch.byteCountBound(byteCount, 0, [])
-        await withCheckedContinuation { continuation in
-            // Registered first, so that batches in their linger time are sent at once.
-            accumulator.room(bound, continuation)
-            wake()
+    public func room(byteCount: Int = 0) async { _ = await requestRoom(byteCount).outcome() }
+
+    private func requestRoom(_ byteCount: Int) -> PendingResult<Void> {
+        // Registered first, so that batches in their linger time are sent at once.
+        let room = accumulator.room(ProducerBatch.byteCountBound(byteCount, 0, []))
+        wake()
+        return room
+    }
+
+    private func waitForRoom(byteCount: Int) async throws(ClientError) {
+        let room = requestRoom(byteCount)
+        do {
+            try await room.value()
+        } catch {
+            accumulator.stopWaiting(for: room)
+            throw error
         }
     }
 
     /// Enqueues a record. Waits for the metadata of the topic, and for room in the buffer.
-    /// - Throws: also the failure of an earlier record without a completion, if the buffer is full.
+    /// - Throws: also the failure of an earlier record without a completion, if the buffer is full. After
+    ///   `cancelled` the record is not enqueued.
     public func enqueue(
         topic: String, partition: Int32? = nil, key: [UInt8]?, value: [UInt8]?,
         headers: [RecordHeader] = [], timestamp: Timestamp? = nil, completion: DeliveryCompletion? = nil
@@ -112,7 +124,7 @@ public final class Producer: @unchecked Sendable {
             switch result {
             case .queued: return
             case .bufferFull:
-                await room(byteCount: Self.byteCount(key, value, headers))
+                try await waitForRoom(byteCount: Self.byteCount(key, value, headers))
                 // Room may come from failures: a partition that accepts nothing would fill the buffer again.
                 if let error = accumulator.takeUnheardError() { throw error }
             case .topicUnknown: try await prepare(topic: topic)
@@ -139,7 +151,7 @@ public final class Producer: @unchecked Sendable {
             switch result {
             case .queued: return
             case .bufferFull:
-                await room(byteCount: batch.byteCount)
+                try await waitForRoom(byteCount: batch.byteCount)
                 // As for records: room may come from failures.
                 if let error = accumulator.takeUnheardError() { throw error }
             case .topicUnknown: try await prepare(topic: partition.topic)
@@ -177,39 +189,29 @@ public final class Producer: @unchecked Sendable {
         }
     }
 
-    private enum Attempt: Sendable {
-        case done(Result<RecordMetadata, ClientError>)
-        case refused(EnqueueResult)
-    }
-
     /// Writes a record and waits for its acknowledgement.
+    /// - Throws: `cancelled` if the task is cancelled. A record that was enqueued by then is still sent.
     @discardableResult
     public func send(
         topic: String, partition: Int32? = nil, key: [UInt8]?, value: [UInt8]?,
         headers: [RecordHeader] = [], timestamp: Timestamp? = nil
     ) async throws(ClientError) -> RecordMetadata {
-        while true {
-            let attempt: Attempt = await withCheckedContinuation { continuation in
-                do throws(ClientError) {
-                    let result = try tryEnqueue(
-                        topic: topic, partition: partition, keyBytes: key, valueBytes: value,
-                        headers: headers, timestamp: timestamp,
-                        completion: { continuation.resume(returning: .done($0)) })
-                    if result != .queued { continuation.resume(returning: .refused(result)) }
-                } catch {
-                    continuation.resume(returning: .done(.failure(error)))
-                }
-            }
-            switch attempt {
-            case .done(let result): return try result.get()
-            case .refused(.topicUnknown): try await prepare(topic: topic)
-            case .refused: await room(byteCount: Self.byteCount(key, value, headers))
+        let delivery = PendingResult<RecordMetadata>()
+        while !Task.isCancelled {
+            let result = try tryEnqueue(
+                topic: topic, partition: partition, keyBytes: key, valueBytes: value, headers: headers,
+                timestamp: timestamp, completion: delivery.finish)
+            switch result {
+            case .queued: return try await delivery.value()
+            case .topicUnknown: try await prepare(topic: topic)
+            case .bufferFull: try await waitForRoom(byteCount: Self.byteCount(key, value, headers))
             }
         }
+        throw .cancelled
     }
 
     /// Sends all batches, and waits until all records that were enqueued before are acknowledged or have
-    /// failed.
+    /// failed. Cancellation does not end the wait, so that a shutdown loses no records.
     /// - Throws: the first failure, since the last flush, of a record without a completion.
     public func flush() async throws(ClientError) {
         let accumulator = self.accumulator
@@ -220,14 +222,18 @@ public final class Producer: @unchecked Sendable {
         if let error = accumulator.takeUnheardError() { throw error }
     }
 
-    /// Flushes, then stops accepting records.
+    /// Stops accepting records, and flushes.
     /// - Throws: as `flush`.
     public func close() async throws(ClientError) {
-        try await flush()
+        // First, because records that other tasks enqueue during the flush would be lost.
+        accumulator.stopAccepting()
         let sender = self.sender
-        _ = sender.core.lane.submit {
-            sender.core.leave(sender)
-            sender.clientClosed()
+        defer {
+            _ = sender.core.lane.submit {
+                sender.core.leave(sender)
+                sender.clientClosed()
+            }
         }
+        try await flush()
     }
 }

@@ -37,7 +37,7 @@ final class RecordAccumulator: @unchecked Sendable {
     private var random: SeededGenerator
     private var touched: [PartitionQueue] = []
     private var bufferedByteCount = 0
-    private var roomWaiters: [(byteCount: Int, continuation: CheckedContinuation<Void, Never>)] = []
+    private var roomWaiters: [(byteCount: Int, result: PendingResult<Void>)] = []
     private var freeBuilders: [RecordBatchBuilder] = []
     private var generation: UInt64 = 0
     /// Batches that are not done, by generation.
@@ -208,15 +208,24 @@ final class RecordAccumulator: @unchecked Sendable {
 
     private func locked<Value>(_ body: () -> Value) -> Value { lock.withLock(body) }
 
-    /// Waits until the buffer has room for a record of at most `byteCount` bytes.
-    func room(_ byteCount: Int, _ continuation: CheckedContinuation<Void, Never>) {
+    /// The result comes when the buffer has room for a record of at most `byteCount` bytes.
+    func room(_ byteCount: Int) -> PendingResult<Void> {
+        let result = PendingResult<Void>()
         let isThere = locked {
             if isClosed || hasRoom(byteCount) { return true }
-            roomWaiters.append((byteCount, continuation))
+            roomWaiters.append((byteCount, result))
             return false
         }
-        if isThere { continuation.resume() }
+        if isThere { result.finish(.success(())) }
+        return result
     }
+
+    /// Forgets a caller whose task was cancelled.
+    func stopWaiting(for room: PendingResult<Void>) {
+        locked { roomWaiters.removeAll { $0.result === room } }
+    }
+
+    var roomWaiterCount: Int { locked { roomWaiters.count } }
 
     /// Whether waiting callers may continue. Half of the buffer must be free, so that they are not woken for
     /// each batch, and there must be room for the record itself.
@@ -248,6 +257,8 @@ final class RecordAccumulator: @unchecked Sendable {
             return unheardError
         }
     }
+
+    func stopAccepting() { locked { isClosed = true } }
 
     var isEmpty: Bool { locked { unfinished.isEmpty } }
 
@@ -349,18 +360,20 @@ final class RecordAccumulator: @unchecked Sendable {
     /// Releases the memory of a batch that is done, and resumes callers that waited for it.
     /// - Parameter error: the failure of records without a completion.
     func finished(_ batch: ProducerBatch, _ error: ClientError?) {
+        var admitted: [PendingResult<Void>] = []
         var resumed: [CheckedContinuation<Void, Never>] = []
         locked {
             bufferedByteCount -= batch.bufferedByteCount
             if let error, unheardError == nil { unheardError = error }
             let left = (unfinished[batch.generation] ?? 1) - 1
             unfinished[batch.generation] = left > 0 ? left : nil
-            resumed += roomWaiters.filter { hasRoom($0.byteCount) }.map(\.continuation)
+            admitted = roomWaiters.filter { hasRoom($0.byteCount) }.map(\.result)
             roomWaiters.removeAll { hasRoom($0.byteCount) }
             let oldest = unfinished.keys.min() ?? .max
             resumed += flushWaiters.filter { $0.generation < oldest }.map(\.continuation)
             flushWaiters.removeAll { $0.generation < oldest }
         }
+        for result in admitted { result.finish(.success(())) }
         for continuation in resumed { continuation.resume() }
     }
 
@@ -380,7 +393,7 @@ final class RecordAccumulator: @unchecked Sendable {
             }
             let resumed = roomWaiters
             roomWaiters = []
-            for waiter in resumed { waiter.continuation.resume() }
+            for waiter in resumed { waiter.result.finish(.success(())) }
             return left
         }
     }
