@@ -19,7 +19,10 @@ public final class EmbeddedBroker: Sendable {
     public let address: String
     private let node: BrokerNode
     private let directory: String
+    private let clock: AdvancingClock
     private let isStopped = Locked(false)
+    /// Keeps the node from stopping while `advanceTime` waits for its timers.
+    private let running = HandLock()
 
     private static let defaults: [(key: String, value: String)] = [
         ("listeners", "PLAINTEXT://127.0.0.1:0"), ("dmq.lanes", "1"), ("num.partitions", "1"),
@@ -40,6 +43,8 @@ public final class EmbeddedBroker: Sendable {
         let folder = ProcessEnvironment.value("TMPDIR") ?? "/tmp"
         let directory = "\(folder)/dmq-\(UniqueID(high: high, low: low))"
         self.directory = directory
+        let clock = AdvancingClock()
+        self.clock = clock
         let pairs = Self.defaults + settings.map { ($0.key, $0.value) }
         let started: Result<(BrokerNode, String), EmbeddedBrokerError> = await Self.onThread {
             do {
@@ -47,9 +52,8 @@ public final class EmbeddedBroker: Sendable {
                 let values = try SettingValues.starting(file: nil, commandLine: pairs).values
                 let node = try BrokerNode(
                     BrokerConfiguration(values, directoryPaths: [directory], coreCount: 1),
-                    fileSystem: PosixFileSystem(), timeSource: SystemClock(), logger: .silent)
+                    fileSystem: PosixFileSystem(), timeSource: clock, logger: .silent)
                 try node.start()
-                let clock = SystemClock()
                 let deadline = clock.monotonicNanoseconds() + Self.startNanoseconds
                 let pause = Pause()
                 while !node.isServing && clock.monotonicNanoseconds() < deadline {
@@ -68,6 +72,34 @@ public final class EmbeddedBroker: Sendable {
         (node, address) = try started.get()
     }
 
+    /// The node's time in milliseconds since 1970, for the timestamps of records after `advanceTime`.
+    public var wallClockMilliseconds: Int64 { clock.wallClockMilliseconds() }
+
+    /// The controller takes a larger step for a pause of its process, and extends all sessions.
+    private static let stepMilliseconds: Int64 = 1_000
+    /// The longest session lasts an hour. Earlier time is skipped in one step.
+    private static let steppedMilliseconds: Int64 = 3_610_000
+
+    /// Moves the node's clock forward, so that a test need not wait for retention or for the time-outs of
+    /// transactions, group members and sessions. The clock keeps running, and those of clients do not change.
+    ///
+    /// When the call returns, the timers that became due have fired. Writes that they have started may still
+    /// be under way.
+    public func advanceTime(by duration: Duration) async {
+        invariant(duration >= .zero, "time cannot go back by \(duration)")
+        await Self.onThread { [self] in
+            running.withLock {
+                var left = Int64((duration / .milliseconds(1)).rounded(.up))
+                while left > 0 && !isStopped.withLock({ $0 }) {
+                    let step = max(left - Self.steppedMilliseconds, min(left, Self.stepMilliseconds))
+                    clock.advance(milliseconds: step)
+                    node.fireDueTimers()
+                    left -= step
+                }
+            }
+        }
+    }
+
     /// Stops the node and deletes its directory. Clients lose their connections.
     public func stop() async {
         let isFirst = isStopped.withLock { stopped in
@@ -75,9 +107,8 @@ public final class EmbeddedBroker: Sendable {
             return !stopped
         }
         if !isFirst { return }
-        let (node, directory) = (node, directory)
-        await Self.onThread {
-            node.stop()
+        await Self.onThread { [self] in
+            running.withLock { node.stop() }
             Self.remove(directory)
         }
     }

@@ -365,6 +365,15 @@ public final class BrokerNode: @unchecked Sendable {
         }
     }
 
+    /// Wakes the lanes after the time source has jumped, and waits for the timers that are due. Not from a
+    /// lane, and not while the node stops.
+    public func fireDueTimers() {
+        // Twice, because a lane may have read the clock for its current turn before the jump.
+        for _ in 0..<2 {
+            lanes.startAndWait { lane, done in lane.core.lane.schedule(afterMilliseconds: 0) { done() } }
+        }
+    }
+
     // MARK: Addresses
 
     private func port(ofListener name: String) -> UInt16? {
