@@ -6,6 +6,16 @@ static __thread uint64_t count;
 
 uint64_t dmq_allocation_count(void) { return count; }
 
+// Off until it is first read, because threads contend for a shared counter.
+static _Atomic int counts_process;
+static _Atomic uint64_t process_count;
+
+uint64_t dmq_process_allocation_count(void) {
+    counts_process = 1;
+    return process_count;
+}
+
+
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
 #define SANITIZED 1
@@ -45,23 +55,28 @@ extern void *__libc_calloc(size_t, size_t);
 extern void *__libc_realloc(void *, size_t);
 extern void *__libc_memalign(size_t, size_t);
 
-void *malloc(size_t byteCount) {
+static inline void count_allocation(void) {
     count++;
+    if (counts_process) process_count++;
+}
+
+void *malloc(size_t byteCount) {
+    count_allocation();
     return __libc_malloc(byteCount);
 }
 
 void *calloc(size_t elements, size_t elementByteCount) {
-    count++;
+    count_allocation();
     return __libc_calloc(elements, elementByteCount);
 }
 
 void *realloc(void *block, size_t byteCount) {
-    count++;
+    count_allocation();
     return __libc_realloc(block, byteCount);
 }
 
 void *memalign(size_t alignment, size_t byteCount) {
-    count++;
+    count_allocation();
     return __libc_memalign(alignment, byteCount);
 }
 

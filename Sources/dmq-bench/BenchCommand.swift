@@ -16,8 +16,8 @@ enum BenchCommand {
         ],
         notes: [
             "dmq-bench produce, consume, end-to-end and mixed measure a broker from outside, "
-                + "dmq-bench metadata a controller, dmq-bench acl access control, dmq-bench tls encryption; "
-                + "each has a --help of its own.",
+                + "dmq-bench metadata a controller, dmq-bench acl access control, dmq-bench tls encryption, "
+                + "dmq-bench client the Swift client; each has a --help of its own.",
             "Runs of the C baseline and of dmq take turns; "
                 + "\"dmq/C\" is the median of the ratios of neighbouring runs.",
             "Exit status: 0 measured, 1 something failed, 2 used wrongly.",

@@ -11,6 +11,9 @@ func run(_ arguments: [String]) async -> Int32 {
         if arguments.first == TopicsCommand.name {
             return try await TopicsCommand.run(Array(arguments.dropFirst()))
         }
+        if arguments.first == ClientCommand.name {
+            return try await ClientCommand.run(Array(arguments.dropFirst()))
+        }
         if arguments.first == AclCommand.name { return try runAcl(Array(arguments.dropFirst())) }
         if arguments.first == TLSCommand.name {
             return try await TLSCommand.run(Array(arguments.dropFirst()))

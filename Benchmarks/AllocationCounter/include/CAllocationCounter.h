@@ -6,5 +6,8 @@
 /// How often the calling thread has allocated or grown heap memory since it started.
 uint64_t dmq_allocation_count(void);
 
+/// The same for all threads, since the first call of this function. Always 0 under a sanitizer.
+uint64_t dmq_process_allocation_count(void);
+
 /// 1 where allocations are counted, 0 where they cannot be: a sanitizer may have no room for our hook.
 int dmq_allocation_counting(void);
