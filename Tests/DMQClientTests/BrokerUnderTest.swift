@@ -11,9 +11,16 @@ enum BrokerUnderTest {
         if let address = ProcessInfo.processInfo.environment["DMQ_TEST_BOOTSTRAP"] {
             return try await run(address, prefix, body)
         }
-        let broker = try await EmbeddedBroker()
+        try await embedded { client, _ in try await body(client, prefix) }
+    }
+
+    /// Runs `body` with a broker inside this process, for what only dmq can do.
+    static func embedded(
+        settings: [String: String] = [:], _ body: (Client, EmbeddedBroker) async throws -> Void
+    ) async throws {
+        let broker = try await EmbeddedBroker(settings: settings)
         do {
-            try await run(broker.address, prefix, body)
+            try await run(broker.address, "") { client, _ in try await body(client, broker) }
         } catch {
             await broker.stop()
             throw error

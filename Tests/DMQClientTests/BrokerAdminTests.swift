@@ -1,0 +1,47 @@
+import DMQClient
+import Testing
+
+@Suite("Admin calls at a real broker", .timeLimit(.minutes(3)))
+struct BrokerAdminTests {
+    @Test("groups have settings, and are listed with the other resources")
+    func resources() async throws {
+        try await BrokerUnderTest.embedded { client, _ in
+            let admin = Admin(client)
+            let name = "consumer.session.timeout.ms"
+            try await BrokerUnderTest.createTopic("t", partitions: 1, client)
+            try await admin.alterSettings(of: .group("g"), [(name, .set("50000"))])
+            #expect(try await admin.describeSettings(of: .group("g"), names: [name]).first?.value == "50000")
+            let listed = Set(try await admin.listConfigResources())
+            #expect(listed.isSuperset(of: [.topic("t"), .group("g"), .broker(1)]))
+        }
+    }
+
+    @Test("possible leaders and the ends of leader epochs are described")
+    func leaders() async throws {
+        try await BrokerUnderTest.embedded(settings: ["max.request.partition.size.limit": "2"]) { client, _ in
+            let admin = Admin(client)
+            try await BrokerUnderTest.createTopic("t", partitions: 3, client)
+            let candidates = try await admin.describeLeaderCandidates(of: "t")
+            #expect(candidates.mapValues(\.inSyncReplicas) == [0: [1], 1: [1], 2: [1]])
+            let place = try await Producer(client).send("one", to: .text("t")).partition
+            #expect(try await admin.endOffset(of: LeaderEpoch(0), in: place) == Offset(1))
+            #expect(try await admin.endOffset(of: LeaderEpoch(9), in: place) == nil)
+        }
+    }
+
+    @Test("a static member that has stopped can be removed")
+    func staticMember() async throws {
+        try await BrokerUnderTest.run { client, prefix in
+            let (admin, topic, group) = (Admin(client), prefix + "t", prefix + "g")
+            try await BrokerUnderTest.createTopic(topic, partitions: 1, client)
+            try await Producer(client).send("one", to: .text(topic))
+            var configuration = GroupConsumerConfiguration(groupID: group, topics: [topic])
+            configuration.instanceID = "one"
+            configuration.start = .earliest
+            try await client.withGroupConsumer(configuration) { try await $0.records.first { _ in true } }
+            #expect(try await admin.describeGroup(group).members.count == 1)
+            try await admin.removeMember(instanceID: "one", from: group)
+            #expect(try await admin.describeGroup(group).members.isEmpty)
+        }
+    }
+}
