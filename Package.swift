@@ -25,8 +25,20 @@ let unchecked: [SwiftSetting] =
     isDependency
     ? [] : [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 
+/// The trait of each system library that a program can do without. docs/client.md describes them.
+let traits = ["CZlib": "Gzip", "CSnappy": "Snappy", "CLZ4": "LZ4", "CZstd": "Zstd", "CLiburing": "IOUring"]
+
+/// The default trait defines the conditions of the others instead of enabling them: SwiftPM passes several
+/// traits to the compiler in random order, so that each new build plan would compile everything again.
+let allLibraries = "AllLibraries"
+let conditions: [SwiftSetting] = traits.values.sorted().map { .define($0, .when(traits: [allLibraries])) }
+
+func optional(_ name: String) -> Target.Dependency {
+    .target(name: name, condition: traits[name].flatMap { .when(traits: [$0, allLibraries]) })
+}
+
 func library(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: strict + unchecked)
+    .target(name: name, dependencies: dependencies, swiftSettings: strict + unchecked + conditions)
 }
 
 func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -38,13 +50,6 @@ func tests(
 ) -> Target {
     .testTarget(
         name: name, dependencies: dependencies, exclude: exclude, resources: resources, swiftSettings: strict)
-}
-
-/// The trait of each system library that a program can do without. docs/client.md describes them.
-let traits = ["CZlib": "Gzip", "CSnappy": "Snappy", "CLZ4": "LZ4", "CZstd": "Zstd", "CLiburing": "IOUring"]
-
-func optional(_ name: String) -> Target.Dependency {
-    .target(name: name, condition: traits[name].flatMap { .when(traits: [$0]) })
 }
 
 let fuzzerDependencies: [Target.Dependency] = [
@@ -68,7 +73,8 @@ let package = Package(
         .library(name: "DMQClient", targets: ["DMQClient"]),
         .library(name: "EmbeddedBroker", targets: ["EmbeddedBroker"]),
     ],
-    traits: Set(traits.values.map { Trait(name: $0) } + [.default(enabledTraits: Set(traits.values))]),
+    traits: Set(([allLibraries] + traits.values).map { Trait(name: $0) })
+        .union([.default(enabledTraits: [allLibraries])]),
     targets: [
         // Level 0: system libraries, C shims, vocabulary.
         .systemLibrary(name: "CLiburing", pkgConfig: "liburing", providers: [.apt(["liburing-dev"])]),

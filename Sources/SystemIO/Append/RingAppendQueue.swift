@@ -354,12 +354,4 @@ public final class RingAppendQueue: AppendQueue {
         isSubmissionOwed = true
     }
 }
-
-extension UInt64 {
-    /// The sum, or the greatest number when there is no room for it.
-    func addingSaturated(_ other: UInt64) -> UInt64 {
-        let (sum, isTooBig) = addingReportingOverflow(other)
-        return isTooBig ? .max : sum
-    }
-}
 #endif
