@@ -27,8 +27,8 @@ struct EmbeddedBrokerTests {
             let producer = try Producer(client)
             let place = try await producer.send("old", to: .text("t")).partition
             let before = broker.wallClockMilliseconds
-            await broker.advanceTime(by: .seconds(8 * 86_400))
-            #expect(broker.wallClockMilliseconds - before > 7 * 86_400_000)
+            await broker.advanceTime(by: .seconds(15 * 86_400))
+            #expect(broker.wallClockMilliseconds - before > 14 * 86_400_000)
             while try await client.offsets([place], .earliest)[place]?.offset != Offset(1) {
                 try await client.pause(milliseconds: 10)
             }

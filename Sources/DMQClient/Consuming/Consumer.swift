@@ -160,14 +160,7 @@ public final class Consumer: @unchecked Sendable {
         // Taken and put back by one reader at a time.
         let taken = kept.withLock { $0.popLast() } ?? KeptDecompressor()
         defer { kept.withLock { $0.append(taken) } }
-        var made = RecordCopies()
-        do {
-            try fetched.append(to: &made.records, taken.decompressor)
-        } catch {
-            if made.records.isEmpty { throw error }
-            made.failure = error
-        }
-        copies.withLock { [made] in $0 = made }
+        try copies.withLock { (copies) throws(ClientError) in try copies.load(fetched, taken.decompressor) }
     }
 
     /// The next copied record that was not returned yet.
@@ -215,47 +208,6 @@ public final class Consumer: @unchecked Sendable {
             fetcher.core.leave(fetcher)
             fetcher.clientClosed()
         }
-    }
-}
-
-/// Copies of the records of one fetch.
-private struct RecordCopies {
-    var records: [ConsumerRecord] = []
-    private var takenCount = 0
-    /// The error after them.
-    var failure: ClientError?
-
-    mutating func takeNext() -> ConsumerRecord? {
-        if takenCount == records.count { return nil }
-        let record = records[takenCount]
-        takenCount += 1
-        if takenCount == records.count { forget() }
-        return record
-    }
-
-    /// The place of the next record; nil if there is none.
-    var next: (partition: TopicPartition, offset: Offset)? {
-        if takenCount == records.count { return nil }
-        return (records[takenCount].partition, records[takenCount].offset)
-    }
-
-    /// Forgets the records if they belong to one of the partitions.
-    /// - Returns: the place of the first one that was not taken.
-    mutating func drop(_ partitions: Set<TopicPartition>) -> (partition: TopicPartition, offset: Offset)? {
-        guard let next, partitions.contains(next.partition) else { return nil }
-        forget()
-        failure = nil
-        return next
-    }
-
-    mutating func takeAll() -> [ConsumerRecord] {
-        defer { forget() }
-        return takenCount == 0 ? records : Array(records[takenCount...])
-    }
-
-    private mutating func forget() {
-        records = []
-        takenCount = 0
     }
 }
 

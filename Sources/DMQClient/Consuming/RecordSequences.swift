@@ -83,17 +83,28 @@ public struct ConsumerRecords: AsyncSequence, Sendable {
 
         init(_ source: any RecordSource) { self.source = source }
 
-        /// Waits for the next record.
+        /// Waits for the next record. Inlined, because an asynchronous call costs more than a ready record.
         /// - Returns: nil if the task was cancelled or the consumer is closed.
+        @inlinable @inline(__always)
         public mutating func next(
             isolation actor: isolated (any Actor)? = #isolation
+        ) async throws(ClientError) -> ConsumerRecord? {
+            if let record = takeReadyRecord() { return record }
+            return try await waitForRecord(isolation: actor)
+        }
+
+        @usableFromInline
+        func takeReadyRecord() -> ConsumerRecord? { isDone || Task.isCancelled ? nil : source.readyRecord() }
+
+        @usableFromInline
+        mutating func waitForRecord(
+            isolation actor: isolated (any Actor)?
         ) async throws(ClientError) -> ConsumerRecord? {
             if isDone { return nil }
             if Task.isCancelled {
                 source.noteHandled()
                 return nil
             }
-            if let record = source.readyRecord() { return record }
             do {
                 let record = try await source.nextRecord()
                 isDone = record == nil

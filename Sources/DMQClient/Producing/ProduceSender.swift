@@ -20,7 +20,6 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
     let accumulator: RecordAccumulator
     private let compressor = Compressor()
     private var encodeWriter = ByteWriter()
-    private let memory = BufferPool(limitByteCount: .max / 2, keptByteCount: 32 << 20)
     /// Partitions with batches that are not done.
     private var active: [PartitionQueue] = []
     private var inFlightByNode: [Int32: Int] = [:]
@@ -212,6 +211,12 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
     /// Encodes a batch unless that was done before.
     private func encode(_ batch: ProducerBatch) -> Bool {
         if batch.bytes != nil { return true }
+        if let records = batch.inPlace.take() {
+            batch.bytes = records.finish(
+                batch.identity, batch.baseSequence, isTransactional: transactions != nil,
+                scratch: &encodeWriter)
+            return true
+        }
         batch.builder.producerID = batch.identity?.id ?? .none
         batch.builder.producerEpoch = batch.identity?.epoch ?? .none
         batch.builder.baseSequence = batch.baseSequence
@@ -224,7 +229,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             return false
         }
         let count = encodeWriter.byteCount
-        let buffer = memory.take(byteCount: count) ?? IOBuffer(byteCount: count)
+        let buffer = accumulator.memory.take(byteCount: count) ?? IOBuffer(byteCount: count)
         buffer.copy(encodeWriter.bytes.span.bytes, to: 0)
         batch.bytes = BufferSlice(buffer, 0..<count)
         accumulator.recycle(batch.builder)

@@ -113,9 +113,23 @@ public final class Producer: @unchecked Sendable {
     /// Enqueues a record. Waits for the metadata of the topic, and for room in the buffer.
     /// - Throws: also the failure of an earlier record without a completion, if the buffer is full. After
     ///   `cancelled` the record is not enqueued.
+    @inlinable @inline(__always)
     public func enqueue(
         topic: String, partition: Int32? = nil, key: [UInt8]?, value: [UInt8]?,
         headers: [RecordHeader] = [], timestamp: Timestamp? = nil, completion: DeliveryCompletion? = nil
+    ) async throws(ClientError) {
+        // Inlined, because an asynchronous call costs more than adding a record to its batch.
+        let result = try tryEnqueue(
+            topic: topic, partition: partition, keyBytes: key, valueBytes: value, headers: headers,
+            timestamp: timestamp, completion: completion)
+        if case .queued = result { return }
+        try await waitToEnqueue(topic, partition, key, value, headers, timestamp, completion)
+    }
+
+    @usableFromInline
+    func waitToEnqueue(
+        _ topic: String, _ partition: Int32?, _ key: [UInt8]?, _ value: [UInt8]?, _ headers: [RecordHeader],
+        _ timestamp: Timestamp?, _ completion: DeliveryCompletion?
     ) async throws(ClientError) {
         while true {
             let result = try tryEnqueue(

@@ -21,13 +21,21 @@ public typealias DeliveryCompletion = @Sendable (Result<RecordMetadata, ClientEr
 /// | waiting again | the lane | sent again with the same sequence numbers, or timed out |
 /// | done | | never |
 final class ProducerBatch {
+    /// Not a tuple, in which an array would allocate a wrapper for each closure.
+    struct Completion {
+        let index: Int32
+        let call: DeliveryCompletion
+    }
+
     let queue: PartitionQueue
     var builder: RecordBatchBuilder
+    /// Used instead of `builder` if it is set.
+    var inPlace: InPlaceRecords?
     /// The time of its first record, in nanoseconds of the monotonic clock.
     let created: UInt64
     /// Tells which flushes wait for it.
     let generation: UInt64
-    var completions: [(index: Int32, call: DeliveryCompletion)] = []
+    var completions: [Completion] = []
     /// Its share of the producer's buffer.
     var bufferedByteCount = 0
     private(set) var recordCount: Int32 = 0
@@ -80,23 +88,31 @@ final class ProducerBatch {
         return byteCount
     }
 
+    /// - Returns: the new size of the batch.
     func append(
         key: RawSpan?, value: RawSpan?, headers: [RecordHeader], timestamp: Timestamp,
         _ completion: DeliveryCompletion?
-    ) {
-        if let completion { completions.append((recordCount, completion)) }
-        builder.append(timestamp: timestamp, key: key, value: value, headers: headers)
+    ) -> Int {
+        if let completion {
+            if completions.isEmpty { completions.reserveCapacity(queue.lastCompletionCount) }
+            completions.append(Completion(index: recordCount, call: completion))
+        }
         recordCount += 1
+        inPlace?.append(timestamp: timestamp, key: key, value: value, headers: headers)
+        if let byteCount = inPlace?.byteCount { return byteCount }
+        builder.append(timestamp: timestamp, key: key, value: value, headers: headers)
+        return builder.byteCount
     }
 
     /// Whether it has records without a completion.
     var hasUnheardRecords: Bool { completions.count < Int(recordCount) }
 
-    var byteCount: Int { bytes?.byteCount ?? builder.byteCount }
+    var byteCount: Int { bytes?.byteCount ?? bufferedByteCount }
 
     /// Calls the completions of its records.
     func complete(_ result: Result<(baseOffset: Offset?, appendTime: Timestamp?), ClientError>) {
-        for (index, call) in completions {
+        for completion in completions {
+            let (index, call) = (completion.index, completion.call)
             switch result {
             case .success(let place):
                 call(
@@ -109,6 +125,8 @@ final class ProducerBatch {
         }
         completions = []
         bytes = nil
+        inPlace = nil
+        builder = RecordBatchBuilder()
     }
 }
 
@@ -118,8 +136,11 @@ final class PartitionQueue {
 
     // Under the accumulator's lock.
     var open: ProducerBatch?
-    /// Full or flushed batches, the oldest first.
-    var closed: [ProducerBatch] = []
+    /// Full or flushed batches, the oldest first. A slice, which drops its first element in constant time.
+    var closed: ArraySlice<ProducerBatch> = []
+    /// Of the previous batch, to reserve memory for the next one.
+    var lastByteCount = 0
+    var lastCompletionCount = 0
     /// Already in the list that the lane looks at next.
     var isTouched = false
 

@@ -29,6 +29,8 @@ final class RecordAccumulator: @unchecked Sendable {
         init(_ name: String) { self.name = name }
     }
 
+    /// The memory of batches that are sent.
+    let memory: BufferPool
     private let lock = HandLock()
     private let configuration: ProducerConfiguration
     private let clock: any TimeSource
@@ -58,6 +60,8 @@ final class RecordAccumulator: @unchecked Sendable {
     init(_ configuration: ProducerConfiguration, _ clock: any TimeSource, seed: UInt64) {
         self.configuration = configuration
         self.clock = clock
+        memory = BufferPool(
+            limitByteCount: .max / 2, keptByteCount: min(configuration.bufferByteCount, 64 << 20))
         random = SeededGenerator(seed: seed)
         if configuration.transactionalID != nil { transaction = .idle }
     }
@@ -96,15 +100,14 @@ final class RecordAccumulator: @unchecked Sendable {
         }
         let isTouched = queue.isTouched
         let batch = openBatch(queue, bound)
-        let before = batch.builder.byteCount
-        batch.append(
+        let byteCount = batch.append(
             key: key, value: value, headers: headers,
             timestamp: timestamp ?? Timestamp(clock.wallClockMilliseconds()), completion)
-        let added = batch.builder.byteCount - before
+        let added = byteCount - batch.bufferedByteCount
         batch.bufferedByteCount += added
         bufferedByteCount += added
         if partition == nil && key == nil { topic.stickyByteCount += added }
-        if batch.builder.byteCount >= configuration.batchByteCount { close(queue) }
+        if byteCount >= configuration.batchByteCount { close(queue) }
         return (.queued, queue.isTouched && !isTouched ? takeWake() : false)
     }
 
@@ -131,7 +134,7 @@ final class RecordAccumulator: @unchecked Sendable {
         close(queue)
         let batch = ProducerBatch(
             queue, encoded: bytes, header, created: clock.monotonicNanoseconds(), generation: generation)
-        batch.completions = [(0, completion)]
+        batch.completions = [ProducerBatch.Completion(index: 0, call: completion)]
         batch.bufferedByteCount = bytes.byteCount
         bufferedByteCount += bytes.byteCount
         unfinished[generation, default: 0] += 1
@@ -164,13 +167,13 @@ final class RecordAccumulator: @unchecked Sendable {
         guard let open = topic.queues[topic.sticky].open else {
             return topic.stickyByteCount >= configuration.batchByteCount / 2
         }
-        return open.builder.byteCount + bound > configuration.batchByteCount
+        return open.bufferedByteCount + bound > configuration.batchByteCount
             || topic.stickyByteCount >= 2 * configuration.batchByteCount
     }
 
     private func openBatch(_ queue: PartitionQueue, _ bound: Int) -> ProducerBatch {
         if let open = queue.open {
-            if open.builder.byteCount + bound <= configuration.batchByteCount { return open }
+            if open.bufferedByteCount + bound <= configuration.batchByteCount { return open }
             close(queue)
         }
         let builder =
@@ -179,6 +182,12 @@ final class RecordAccumulator: @unchecked Sendable {
                 codec: configuration.codec, compressionLevel: configuration.compressionLevel)
         let batch = ProducerBatch(
             queue, builder, created: clock.monotonicNanoseconds(), generation: generation)
+        if configuration.codec == .none
+            && configuration.batchByteCount >= InPlaceRecords.smallestBatchByteCount
+        {
+            batch.inPlace = InPlaceRecords(
+                memory, capacity: min(queue.lastByteCount, configuration.batchByteCount))
+        }
         batch.bufferedByteCount = builder.byteCount
         bufferedByteCount += builder.byteCount
         unfinished[generation, default: 0] += 1
@@ -188,14 +197,21 @@ final class RecordAccumulator: @unchecked Sendable {
     }
 
     private func close(_ queue: PartitionQueue) {
-        guard let open = queue.open else { return }
+        guard let open = takeOpen(queue) else { return }
         queue.closed.append(open)
-        queue.open = nil
         touch(queue)
     }
 
+    private func takeOpen(_ queue: PartitionQueue) -> ProducerBatch? {
+        guard let open = queue.open.take() else { return nil }
+        queue.lastByteCount = open.bufferedByteCount
+        queue.lastCompletionCount = open.completions.count
+        return open
+    }
+
     private func touch(_ queue: PartitionQueue) {
-        if queue.isTouched { return }
+        // The lane knows a partition with a backlog, and could not send more if it were woken.
+        if queue.isTouched || queue.closed.count > 1 { return }
         queue.isTouched = true
         touched.append(queue)
     }
@@ -342,11 +358,9 @@ final class RecordAccumulator: @unchecked Sendable {
     /// Takes the first batch of a partition, closing it if it is open.
     func take(_ queue: PartitionQueue) -> ProducerBatch? {
         locked {
-            if queue.closed.isEmpty {
-                defer { queue.open = nil }
-                return queue.open
-            }
-            return queue.closed.removeFirst()
+            // A slice keeps the elements that it has dropped.
+            defer { if queue.closed.isEmpty { queue.closed = [] } }
+            return queue.closed.popFirst() ?? takeOpen(queue)
         }
     }
 

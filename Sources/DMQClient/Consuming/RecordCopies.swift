@@ -1,0 +1,102 @@
+internal import RecordFormat
+internal import SystemIO
+
+/// The records of one fetch, for a reader that takes copies.
+///
+/// A record is copied when it is taken, so that the allocator reuses the memory of the previous one. Copying
+/// a whole fetch makes the heap grow and shrink each time, which costs more than all other work.
+struct RecordCopies {
+    private struct Entry {
+        let offset: Offset
+        let timestamp: Timestamp
+        let timestampType: TimestampType
+        /// Positions in the buffer of the fetch.
+        var key: Range<Int>?
+        var value: Range<Int>?
+        /// The index in `copied`, if the record is there.
+        var copy: Int?
+    }
+
+    private var partition = TopicPartition(topic: "", partition: 0)
+    private var buffer: IOBuffer?
+    private var entries: [Entry] = []
+    /// Records with headers, and decompressed ones, whose bytes do not stay.
+    private var copied: [Record] = []
+    private var takenCount = 0
+    /// The error after them.
+    var failure: ClientError?
+
+    /// Replaces the records.
+    /// - Throws: if the first batch is damaged. If a later one is, `failure` is set.
+    mutating func load(_ fetched: FetchedRecords, _ decompressor: Decompressor) throws(ClientError) {
+        forget()
+        failure = nil
+        let source = fetched.bytes.buffer
+        (partition, buffer) = (fetched.partition, source)
+        do {
+            try fetched.forEach(decompressor) { view, type in
+                add(view, type, source)
+                return true
+            }
+        } catch {
+            if entries.isEmpty { throw error }
+            failure = error
+        }
+    }
+
+    private mutating func add(_ view: borrowing RecordView, _ type: TimestampType, _ source: IOBuffer) {
+        var entry = Entry(offset: view.offset, timestamp: view.timestamp, timestampType: type)
+        let all = source.bytes(0..<source.byteCount)
+        if let key = view.key { entry.key = all.byteOffsets(of: key) }
+        if let value = view.value { entry.value = all.byteOffsets(of: value) }
+        let (hasKey, hasValue) = (view.hasKey, view.hasValue)
+        if view.headerCount > 0 || hasKey != (entry.key != nil) || hasValue != (entry.value != nil) {
+            entry.copy = copied.count
+            copied.append(Record(view))
+        }
+        entries.append(entry)
+    }
+
+    mutating func takeNext() -> ConsumerRecord? {
+        guard takenCount < entries.count, let buffer else { return nil }
+        let entry = entries[takenCount]
+        var record = Record(offset: entry.offset, timestamp: entry.timestamp)
+        if let index = entry.copy {
+            record = copied[index]
+        } else {
+            if let range = entry.key { record.key = [UInt8](copying: buffer.bytes(range)) }
+            if let range = entry.value { record.value = [UInt8](copying: buffer.bytes(range)) }
+        }
+        takenCount += 1
+        if takenCount == entries.count { forget() }
+        return ConsumerRecord(partition: partition, record: record, timestampType: entry.timestampType)
+    }
+
+    /// The place of the next record; nil if there is none.
+    var next: (partition: TopicPartition, offset: Offset)? {
+        takenCount == entries.count ? nil : (partition, entries[takenCount].offset)
+    }
+
+    /// Forgets the records if they belong to one of the partitions.
+    /// - Returns: the place of the first one that was not taken.
+    mutating func drop(_ partitions: Set<TopicPartition>) -> (partition: TopicPartition, offset: Offset)? {
+        guard let next, partitions.contains(next.partition) else { return nil }
+        forget()
+        failure = nil
+        return next
+    }
+
+    mutating func takeAll() -> [ConsumerRecord] {
+        var records: [ConsumerRecord] = []
+        records.reserveCapacity(entries.count - takenCount)
+        while let record = takeNext() { records.append(record) }
+        return records
+    }
+
+    private mutating func forget() {
+        buffer = nil
+        entries.removeAll(keepingCapacity: true)
+        copied = []
+        takenCount = 0
+    }
+}
