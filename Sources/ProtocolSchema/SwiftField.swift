@@ -42,6 +42,7 @@ struct SwiftField {
     }
 
     var isOptional: Bool { field.nullable != nil }
+    var isListOfStructures: Bool { if case .array(.structure) = field.type { true } else { false } }
     var typeText: String { typeName(field.type) + (isOptional ? "?" : "") }
 
     // MARK: - Defaults

@@ -42,6 +42,7 @@ public struct AddOffsetsToTxnRequest: RequestMessage {
         self.groupID = groupID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         transactionalID = try reader.string("transactionalID")
@@ -52,6 +53,7 @@ public struct AddOffsetsToTxnRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(transactionalID, "transactionalID")
         writer.int64(producerID.rawValue)
@@ -91,6 +93,7 @@ public struct AddOffsetsToTxnResponse: ResponseMessage {
         self.errorCode = errorCode
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -99,6 +102,7 @@ public struct AddOffsetsToTxnResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

@@ -47,6 +47,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
         self.transactions = transactions
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -61,6 +62,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version <= 3 {
@@ -92,6 +94,17 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.v3AndBelowTransactionalID != right.v3AndBelowTransactionalID { return false }
+        if left.v3AndBelowProducerID != right.v3AndBelowProducerID { return false }
+        if left.v3AndBelowProducerEpoch != right.v3AndBelowProducerEpoch { return false }
+        if left.v3AndBelowTopics != right.v3AndBelowTopics { return false }
+        if left.transactions != right.transactions { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `transactions` holds.
@@ -130,6 +143,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             self.topics = topics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             transactionalID = try reader.string("transactionalID")
@@ -140,6 +154,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(transactionalID, "transactionalID")
             writer.int64(producerID.rawValue)
@@ -147,6 +162,17 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             writer.bool(verifyOnly)
             try writer.structures(topics, "topics")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.transactionalID != right.transactionalID { return false }
+            if left.producerID != right.producerID { return false }
+            if left.producerEpoch != right.producerEpoch { return false }
+            if left.verifyOnly != right.verifyOnly { return false }
+            if left.topics != right.topics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -171,6 +197,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -179,6 +206,7 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.scalars(partitions, "partitions")
@@ -227,6 +255,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
         self.resultsByTransaction = resultsByTransaction
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -238,6 +267,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
@@ -256,6 +286,16 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.resultsByTopicV3AndBelow != right.resultsByTopicV3AndBelow { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.resultsByTransaction != right.resultsByTransaction { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `resultsByTransaction` holds.
@@ -279,6 +319,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             self.topicResults = topicResults
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             transactionalID = try reader.string("transactionalID")
@@ -286,10 +327,19 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(transactionalID, "transactionalID")
             try writer.structures(topicResults, "topicResults")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.transactionalID != right.transactionalID { return false }
+            if left.topicResults != right.topicResults { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -314,6 +364,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             self.resultsByPartition = resultsByPartition
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -322,6 +373,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(resultsByPartition, "resultsByPartition")
@@ -329,6 +381,14 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.resultsByPartition != right.resultsByPartition { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -353,6 +413,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             self.partitionErrorCode = partitionErrorCode
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -361,6 +422,7 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(partitionErrorCode.rawValue)

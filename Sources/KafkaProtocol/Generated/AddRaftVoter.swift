@@ -52,6 +52,7 @@ public struct AddRaftVoterRequest: RequestMessage {
         self.ackWhenCommitted = ackWhenCommitted
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -64,6 +65,7 @@ public struct AddRaftVoterRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.optionalString(clusterID, "clusterID", mayBeNull: true)
@@ -77,6 +79,18 @@ public struct AddRaftVoterRequest: RequestMessage {
             throw writer.cannotCarry("ackWhenCommitted")
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.clusterID != right.clusterID { return false }
+        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
+        if left.voterID != right.voterID { return false }
+        if left.voterDirectoryID != right.voterDirectoryID { return false }
+        if left.listeners != right.listeners { return false }
+        if left.ackWhenCommitted != right.ackWhenCommitted { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `listeners` holds.
@@ -105,6 +119,7 @@ public struct AddRaftVoterRequest: RequestMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -113,6 +128,7 @@ public struct AddRaftVoterRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -154,6 +170,7 @@ public struct AddRaftVoterResponse: ResponseMessage {
         self.errorMessage = errorMessage
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -162,6 +179,7 @@ public struct AddRaftVoterResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

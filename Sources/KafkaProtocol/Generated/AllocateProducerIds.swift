@@ -31,6 +31,7 @@ public struct AllocateProducerIDsRequest: RequestMessage {
         self.brokerEpoch = brokerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         brokerID = try reader.int32("brokerID")
@@ -38,6 +39,7 @@ public struct AllocateProducerIDsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(brokerID)
         writer.int64(brokerEpoch)
@@ -82,6 +84,7 @@ public struct AllocateProducerIDsResponse: ResponseMessage {
         self.producerIDLen = producerIDLen
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -91,6 +94,7 @@ public struct AllocateProducerIDsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

@@ -31,6 +31,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
         self.validateOnly = validateOnly
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         entries = try reader.structures("entries")
@@ -39,6 +40,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(entries, "entries")
         writer.bool(validateOnly)
@@ -46,6 +48,14 @@ public struct AlterClientQuotasRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.entries != right.entries { return false }
+        if left.validateOnly != right.validateOnly { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `entries` holds.
@@ -69,6 +79,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             self.ops = ops
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entity = try reader.structures("entity")
@@ -77,6 +88,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(entity, "entity")
             try writer.structures(ops, "ops")
@@ -84,6 +96,14 @@ public struct AlterClientQuotasRequest: RequestMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.entity != right.entity { return false }
+            if left.ops != right.ops { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -108,6 +128,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             self.entityName = entityName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entityType = try reader.string("entityType")
@@ -116,6 +137,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(entityType, "entityType")
             try writer.optionalString(entityName, "entityName", mayBeNull: true)
@@ -152,6 +174,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             self.remove = remove
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             key = try reader.string("key")
@@ -161,6 +184,7 @@ public struct AlterClientQuotasRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(key, "key")
             writer.float64(value)
@@ -200,6 +224,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
         self.entries = entries
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -208,6 +233,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(entries, "entries")
@@ -215,6 +241,14 @@ public struct AlterClientQuotasResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.entries != right.entries { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `entries` holds.
@@ -243,6 +277,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
             self.entity = entity
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -252,6 +287,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
@@ -260,6 +296,15 @@ public struct AlterClientQuotasResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.entity != right.entity { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -284,6 +329,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
             self.entityName = entityName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entityType = try reader.string("entityType")
@@ -292,6 +338,7 @@ public struct AlterClientQuotasResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(entityType, "entityType")
             try writer.optionalString(entityName, "entityName", mayBeNull: true)

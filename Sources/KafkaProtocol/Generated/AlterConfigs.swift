@@ -31,6 +31,7 @@ public struct AlterConfigsRequest: RequestMessage {
         self.validateOnly = validateOnly
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         resources = try reader.structures("resources")
@@ -39,6 +40,7 @@ public struct AlterConfigsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(resources, "resources")
         writer.bool(validateOnly)
@@ -46,6 +48,14 @@ public struct AlterConfigsRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.resources != right.resources { return false }
+        if left.validateOnly != right.validateOnly { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `resources` holds.
@@ -74,6 +84,7 @@ public struct AlterConfigsRequest: RequestMessage {
             self.configs = configs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             resourceType = try reader.int8("resourceType")
@@ -83,6 +94,7 @@ public struct AlterConfigsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int8(resourceType)
             try writer.string(resourceName, "resourceName")
@@ -91,6 +103,15 @@ public struct AlterConfigsRequest: RequestMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.resourceType != right.resourceType { return false }
+            if left.resourceName != right.resourceName { return false }
+            if left.configs != right.configs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -115,6 +136,7 @@ public struct AlterConfigsRequest: RequestMessage {
             self.value = value
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -123,6 +145,7 @@ public struct AlterConfigsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.optionalString(value, "value", mayBeNull: true)
@@ -161,6 +184,7 @@ public struct AlterConfigsResponse: ResponseMessage {
         self.responses = responses
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -169,6 +193,7 @@ public struct AlterConfigsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(responses, "responses")
@@ -176,6 +201,14 @@ public struct AlterConfigsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.responses != right.responses { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `responses` holds.
@@ -209,6 +242,7 @@ public struct AlterConfigsResponse: ResponseMessage {
             self.resourceName = resourceName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -219,6 +253,7 @@ public struct AlterConfigsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)

@@ -36,6 +36,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -45,6 +46,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(timeoutMilliseconds)
@@ -55,6 +57,15 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
         }
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
+        if left.allowReplicationFactorChange != right.allowReplicationFactorChange { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -78,6 +89,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -85,10 +97,19 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -113,6 +134,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
             self.replicas = replicas
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -120,6 +142,7 @@ public struct AlterPartitionReassignmentsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             try writer.optionalScalars(replicas, "replicas", mayBeNull: true)
@@ -170,6 +193,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
         self.responses = responses
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -181,6 +205,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
@@ -189,6 +214,17 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
         try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
         try writer.structures(responses, "responses")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.allowReplicationFactorChange != right.allowReplicationFactorChange { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.responses != right.responses { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `responses` holds.
@@ -212,6 +248,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -219,10 +256,19 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -252,6 +298,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -260,6 +307,7 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)

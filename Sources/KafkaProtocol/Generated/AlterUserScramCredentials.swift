@@ -31,6 +31,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
         self.upsertions = upsertions
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         deletions = try reader.structures("deletions")
@@ -38,10 +39,19 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(deletions, "deletions")
         try writer.structures(upsertions, "upsertions")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.deletions != right.deletions { return false }
+        if left.upsertions != right.upsertions { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `deletions` holds.
@@ -65,6 +75,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
             self.mechanism = mechanism
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -72,6 +83,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int8(mechanism)
@@ -115,6 +127,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
             self.saltedPassword = saltedPassword
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -125,6 +138,7 @@ public struct AlterUserScramCredentialsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int8(mechanism)
@@ -163,6 +177,7 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -170,10 +185,19 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(results, "results")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -202,6 +226,7 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             user = try reader.string("user")
@@ -210,6 +235,7 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(user, "user")
             writer.int16(errorCode.rawValue)

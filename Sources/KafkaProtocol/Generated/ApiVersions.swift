@@ -31,6 +31,7 @@ public struct APIVersionsRequest: RequestMessage {
         self.clientSoftwareVersion = clientSoftwareVersion
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -40,6 +41,7 @@ public struct APIVersionsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 3 { try writer.string(clientSoftwareName, "clientSoftwareName") }
@@ -103,6 +105,7 @@ public struct APIVersionsResponse: ResponseMessage {
         self.zkMigrationReady = zkMigrationReady
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -127,6 +130,7 @@ public struct APIVersionsResponse: ResponseMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int16(errorCode.rawValue)
@@ -159,6 +163,19 @@ public struct APIVersionsResponse: ResponseMessage {
         try writer.endTaggedFields(&tags)
     }
 
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.errorCode != right.errorCode { return false }
+        if left.apiKeys != right.apiKeys { return false }
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.supportedFeatures != right.supportedFeatures { return false }
+        if left.finalizedFeaturesEpoch != right.finalizedFeaturesEpoch { return false }
+        if left.finalizedFeatures != right.finalizedFeatures { return false }
+        if left.zkMigrationReady != right.zkMigrationReady { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
+    }
+
     /// What `apiKeys` holds.
     public struct APIVersion: WireStructure {
         public static let minimumByteCount = 6
@@ -185,6 +202,7 @@ public struct APIVersionsResponse: ResponseMessage {
             self.maxVersion = maxVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             apiKey = try reader.int16("apiKey")
@@ -194,6 +212,7 @@ public struct APIVersionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(apiKey)
             writer.int16(minVersion)
@@ -231,6 +250,7 @@ public struct APIVersionsResponse: ResponseMessage {
             self.maxVersion = maxVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -239,6 +259,7 @@ public struct APIVersionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(minVersion)
@@ -273,6 +294,7 @@ public struct APIVersionsResponse: ResponseMessage {
             self.minVersionLevel = minVersionLevel
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -281,6 +303,7 @@ public struct APIVersionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(maxVersionLevel)

@@ -37,6 +37,7 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
         self.directories = directories
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         brokerID = try reader.int32("brokerID")
@@ -45,11 +46,21 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(brokerID)
         writer.int64(brokerEpoch)
         try writer.structures(directories, "directories")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.brokerID != right.brokerID { return false }
+        if left.brokerEpoch != right.brokerEpoch { return false }
+        if left.directories != right.directories { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `directories` holds.
@@ -73,6 +84,7 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
             self.topics = topics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             id = try reader.uuid("id")
@@ -80,10 +92,19 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(id)
             try writer.structures(topics, "topics")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.id != right.id { return false }
+            if left.topics != right.topics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -108,6 +129,7 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -115,10 +137,19 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -138,12 +169,14 @@ public struct AssignReplicasToDirsRequest: RequestMessage {
             self.partitionIndex = partitionIndex
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             try writer.taggedFields(unknownTaggedFields)
@@ -183,6 +216,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
         self.directories = directories
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -191,11 +225,21 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
         try writer.structures(directories, "directories")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.directories != right.directories { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `directories` holds.
@@ -219,6 +263,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             self.topics = topics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             id = try reader.uuid("id")
@@ -226,10 +271,19 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(id)
             try writer.structures(topics, "topics")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.id != right.id { return false }
+            if left.topics != right.topics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -254,6 +308,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -261,10 +316,19 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -289,6 +353,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             self.errorCode = errorCode
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -296,6 +361,7 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)

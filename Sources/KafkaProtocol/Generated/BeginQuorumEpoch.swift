@@ -42,6 +42,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
         self.leaderEndpoints = leaderEndpoints
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -53,6 +54,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.optionalString(clusterID, "clusterID", mayBeNull: true)
@@ -63,6 +65,16 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.clusterID != right.clusterID { return false }
+        if left.voterID != right.voterID { return false }
+        if left.topics != right.topics { return false }
+        if left.leaderEndpoints != right.leaderEndpoints { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -86,6 +98,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
@@ -94,6 +107,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             try writer.structures(partitions, "partitions")
@@ -101,6 +115,14 @@ public struct BeginQuorumEpochRequest: RequestMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicName != right.topicName { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -135,6 +157,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             self.leaderEpoch = leaderEpoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -146,6 +169,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int32(partitionIndex)
@@ -185,6 +209,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -193,6 +218,7 @@ public struct BeginQuorumEpochRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -234,6 +260,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
         self.nodeEndpoints = nodeEndpoints
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -251,6 +278,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int16(errorCode.rawValue)
@@ -265,6 +293,15 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             writer.endTag(&tags)
         }
         try writer.endTaggedFields(&tags)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.errorCode != right.errorCode { return false }
+        if left.topics != right.topics { return false }
+        if left.nodeEndpoints != right.nodeEndpoints { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -288,6 +325,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
@@ -296,6 +334,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             try writer.structures(partitions, "partitions")
@@ -303,6 +342,14 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicName != right.topicName { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -337,6 +384,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             self.leaderEpoch = leaderEpoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -347,6 +395,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)
@@ -385,6 +434,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             nodeID = try reader.int32("nodeID")
@@ -393,6 +443,7 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(nodeID)
             try writer.string(host, "host")

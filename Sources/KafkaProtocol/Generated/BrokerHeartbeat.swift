@@ -57,6 +57,7 @@ public struct BrokerHeartbeatRequest: RequestMessage {
         self.cordonedLogDirs = cordonedLogDirs
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -78,6 +79,7 @@ public struct BrokerHeartbeatRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(brokerID)
@@ -148,6 +150,7 @@ public struct BrokerHeartbeatResponse: ResponseMessage {
         self.shouldShutDown = shouldShutDown
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -158,6 +161,7 @@ public struct BrokerHeartbeatResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

@@ -67,6 +67,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
         self.previousBrokerEpoch = previousBrokerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -82,6 +83,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(brokerID)
@@ -98,6 +100,21 @@ public struct BrokerRegistrationRequest: RequestMessage {
         if version >= 2 { try writer.scalars(logDirs, "logDirs") }
         if version >= 3 { writer.int64(previousBrokerEpoch) }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.brokerID != right.brokerID { return false }
+        if left.clusterID != right.clusterID { return false }
+        if left.incarnationID != right.incarnationID { return false }
+        if left.listeners != right.listeners { return false }
+        if left.features != right.features { return false }
+        if left.rack != right.rack { return false }
+        if left.isMigratingZkBroker != right.isMigratingZkBroker { return false }
+        if left.logDirs != right.logDirs { return false }
+        if left.previousBrokerEpoch != right.previousBrokerEpoch { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `listeners` holds.
@@ -131,6 +148,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
             self.securityProtocol = securityProtocol
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -140,6 +158,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -175,6 +194,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
             self.maxSupportedVersion = maxSupportedVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -183,6 +203,7 @@ public struct BrokerRegistrationRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(minSupportedVersion)
@@ -224,6 +245,7 @@ public struct BrokerRegistrationResponse: ResponseMessage {
         self.brokerEpoch = brokerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -232,6 +254,7 @@ public struct BrokerRegistrationResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

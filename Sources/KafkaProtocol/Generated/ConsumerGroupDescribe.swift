@@ -32,6 +32,7 @@ public struct ConsumerGroupDescribeRequest: RequestMessage {
         self.includeAuthorizedOperations = includeAuthorizedOperations
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupIDs = try reader.scalars("groupIDs")
@@ -39,6 +40,7 @@ public struct ConsumerGroupDescribeRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.scalars(groupIDs, "groupIDs")
         writer.bool(includeAuthorizedOperations)
@@ -73,6 +75,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
         self.groups = groups
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -80,10 +83,19 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(groups, "groups")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.groups != right.groups { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `groups` holds.
@@ -142,6 +154,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.authorizedOperations = authorizedOperations
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -156,6 +169,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
@@ -167,6 +181,21 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             try writer.structures(members, "members")
             writer.int32(authorizedOperations)
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.groupID != right.groupID { return false }
+            if left.groupState != right.groupState { return false }
+            if left.groupEpoch != right.groupEpoch { return false }
+            if left.assignmentEpoch != right.assignmentEpoch { return false }
+            if left.assignorName != right.assignorName { return false }
+            if left.members != right.members { return false }
+            if left.authorizedOperations != right.authorizedOperations { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -236,6 +265,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.memberType = memberType
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -253,6 +283,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(memberID, "memberID")
@@ -290,15 +321,24 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.topicPartitions = topicPartitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicPartitions = try reader.structures("topicPartitions")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(topicPartitions, "topicPartitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicPartitions != right.topicPartitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -328,6 +368,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -336,6 +377,7 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.string(topicName, "topicName")

@@ -72,6 +72,7 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
         self.topicPartitions = topicPartitions
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -90,6 +91,7 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(groupID, "groupID")
@@ -107,6 +109,22 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
         try writer.optionalString(serverAssignor, "serverAssignor", mayBeNull: true)
         try writer.optionalStructures(topicPartitions, "topicPartitions", mayBeNull: true)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.memberID != right.memberID { return false }
+        if left.memberEpoch != right.memberEpoch { return false }
+        if left.instanceID != right.instanceID { return false }
+        if left.rackID != right.rackID { return false }
+        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
+        if left.subscribedTopicNames != right.subscribedTopicNames { return false }
+        if left.subscribedTopicRegex != right.subscribedTopicRegex { return false }
+        if left.serverAssignor != right.serverAssignor { return false }
+        if left.topicPartitions != right.topicPartitions { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topicPartitions` holds.
@@ -130,6 +148,7 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -137,6 +156,7 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")
@@ -197,6 +217,7 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
         self.assignment = assignment
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -209,6 +230,7 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -236,15 +258,24 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
             self.topicPartitions = topicPartitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicPartitions = try reader.structures("topicPartitions")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(topicPartitions, "topicPartitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicPartitions != right.topicPartitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -269,6 +300,7 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -276,6 +308,7 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")

@@ -47,6 +47,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
         self.features = features
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         controllerID = try reader.int32("controllerID")
@@ -57,6 +58,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(controllerID)
         writer.uuid(incarnationID)
@@ -64,6 +66,17 @@ public struct ControllerRegistrationRequest: RequestMessage {
         try writer.structures(listeners, "listeners")
         try writer.structures(features, "features")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.controllerID != right.controllerID { return false }
+        if left.incarnationID != right.incarnationID { return false }
+        if left.zkMigrationReady != right.zkMigrationReady { return false }
+        if left.listeners != right.listeners { return false }
+        if left.features != right.features { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `listeners` holds.
@@ -97,6 +110,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
             self.securityProtocol = securityProtocol
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -106,6 +120,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -141,6 +156,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
             self.maxSupportedVersion = maxSupportedVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -149,6 +165,7 @@ public struct ControllerRegistrationRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(minSupportedVersion)
@@ -190,6 +207,7 @@ public struct ControllerRegistrationResponse: ResponseMessage {
         self.errorMessage = errorMessage
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -198,6 +216,7 @@ public struct ControllerRegistrationResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

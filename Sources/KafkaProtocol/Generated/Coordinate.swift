@@ -78,6 +78,7 @@ public struct CoordinateRequest: RequestMessage {
         self.startAfter = startAfter
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         operation = try reader.int8("operation")
@@ -94,6 +95,7 @@ public struct CoordinateRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int8(operation)
         writer.bool(isForwarded)
@@ -173,6 +175,7 @@ public struct CoordinateResponse: ResponseMessage {
         self.isComplete = isComplete
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -187,6 +190,7 @@ public struct CoordinateResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -198,6 +202,21 @@ public struct CoordinateResponse: ResponseMessage {
         writer.int32(count)
         writer.bool(isComplete)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.sessions != right.sessions { return false }
+        if left.leases != right.leases { return false }
+        if left.keys != right.keys { return false }
+        if left.lastVersion != right.lastVersion { return false }
+        if left.count != right.count { return false }
+        if left.isComplete != right.isComplete { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `sessions` holds.
@@ -236,6 +255,7 @@ public struct CoordinateResponse: ResponseMessage {
             self.keys = keys
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             sessionID = try reader.uuid("sessionID")
@@ -246,6 +266,7 @@ public struct CoordinateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(sessionID)
             try writer.string(name, "name")
@@ -287,6 +308,7 @@ public struct CoordinateResponse: ResponseMessage {
             self.token = token
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -296,6 +318,7 @@ public struct CoordinateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.uuid(sessionID)
@@ -336,6 +359,7 @@ public struct CoordinateResponse: ResponseMessage {
             self.sessionID = sessionID
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -345,6 +369,7 @@ public struct CoordinateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(value, "value")

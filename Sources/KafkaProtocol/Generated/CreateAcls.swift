@@ -26,6 +26,7 @@ public struct CreateACLsRequest: RequestMessage {
         self.creations = creations
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         creations = try reader.structures("creations")
@@ -33,12 +34,20 @@ public struct CreateACLsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(creations, "creations")
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.creations != right.creations { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `creations` holds.
@@ -87,6 +96,7 @@ public struct CreateACLsRequest: RequestMessage {
             self.permissionType = permissionType
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -101,6 +111,7 @@ public struct CreateACLsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int8(resourceType)
@@ -149,6 +160,7 @@ public struct CreateACLsResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -157,6 +169,7 @@ public struct CreateACLsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(results, "results")
@@ -164,6 +177,14 @@ public struct CreateACLsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -187,6 +208,7 @@ public struct CreateACLsResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -195,6 +217,7 @@ public struct CreateACLsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)

@@ -41,6 +41,7 @@ public struct CreateDelegationTokenRequest: RequestMessage {
         self.maxLifetimeMilliseconds = maxLifetimeMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -56,6 +57,7 @@ public struct CreateDelegationTokenRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version == 3 {
@@ -74,6 +76,16 @@ public struct CreateDelegationTokenRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.ownerPrincipalType != right.ownerPrincipalType { return false }
+        if left.ownerPrincipalName != right.ownerPrincipalName { return false }
+        if left.renewers != right.renewers { return false }
+        if left.maxLifetimeMilliseconds != right.maxLifetimeMilliseconds { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `renewers` holds.
@@ -97,6 +109,7 @@ public struct CreateDelegationTokenRequest: RequestMessage {
             self.principalName = principalName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             principalType = try reader.string("principalType")
@@ -105,6 +118,7 @@ public struct CreateDelegationTokenRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(principalType, "principalType")
             try writer.string(principalName, "principalName")
@@ -188,6 +202,7 @@ public struct CreateDelegationTokenResponse: ResponseMessage {
         self.throttleTimeMilliseconds = throttleTimeMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -206,6 +221,7 @@ public struct CreateDelegationTokenResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int16(errorCode.rawValue)

@@ -37,6 +37,7 @@ public struct CreateTopicsRequest: RequestMessage {
         self.validateOnly = validateOnly
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -47,6 +48,7 @@ public struct CreateTopicsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.structures(topics, "topics")
@@ -60,6 +62,15 @@ public struct CreateTopicsRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topics != right.topics { return false }
+        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
+        if left.validateOnly != right.validateOnly { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -98,6 +109,7 @@ public struct CreateTopicsRequest: RequestMessage {
             self.configs = configs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -109,6 +121,7 @@ public struct CreateTopicsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int32(numPartitions)
@@ -119,6 +132,17 @@ public struct CreateTopicsRequest: RequestMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.numPartitions != right.numPartitions { return false }
+            if left.replicationFactor != right.replicationFactor { return false }
+            if left.assignments != right.assignments { return false }
+            if left.configs != right.configs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -143,6 +167,7 @@ public struct CreateTopicsRequest: RequestMessage {
             self.brokerIDs = brokerIDs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -151,6 +176,7 @@ public struct CreateTopicsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             try writer.scalars(brokerIDs, "brokerIDs")
@@ -182,6 +208,7 @@ public struct CreateTopicsRequest: RequestMessage {
             self.value = value
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -190,6 +217,7 @@ public struct CreateTopicsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.optionalString(value, "value", mayBeNull: true)
@@ -228,6 +256,7 @@ public struct CreateTopicsResponse: ResponseMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -237,6 +266,7 @@ public struct CreateTopicsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 2 { writer.int32(throttleTimeMilliseconds) }
@@ -245,6 +275,14 @@ public struct CreateTopicsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -298,6 +336,7 @@ public struct CreateTopicsResponse: ResponseMessage {
             self.configs = configs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -320,6 +359,7 @@ public struct CreateTopicsResponse: ResponseMessage {
             }
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(name, "name")
@@ -339,6 +379,20 @@ public struct CreateTopicsResponse: ResponseMessage {
                 writer.endTag(&tags)
             }
             try writer.endTaggedFields(&tags)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.topicID != right.topicID { return false }
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.topicConfigErrorCode != right.topicConfigErrorCode { return false }
+            if left.numPartitions != right.numPartitions { return false }
+            if left.replicationFactor != right.replicationFactor { return false }
+            if left.configs != right.configs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -378,6 +432,7 @@ public struct CreateTopicsResponse: ResponseMessage {
             self.isSensitive = isSensitive
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -388,6 +443,7 @@ public struct CreateTopicsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.optionalString(value, "value", mayBeNull: true)

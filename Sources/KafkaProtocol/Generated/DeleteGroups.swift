@@ -26,6 +26,7 @@ public struct DeleteGroupsRequest: RequestMessage {
         self.groupsNames = groupsNames
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupsNames = try reader.scalars("groupsNames")
@@ -33,6 +34,7 @@ public struct DeleteGroupsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.scalars(groupsNames, "groupsNames")
         if !writer.isFlexible {
@@ -69,6 +71,7 @@ public struct DeleteGroupsResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -77,6 +80,7 @@ public struct DeleteGroupsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(results, "results")
@@ -84,6 +88,14 @@ public struct DeleteGroupsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -107,6 +119,7 @@ public struct DeleteGroupsResponse: ResponseMessage {
             self.errorCode = errorCode
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             groupID = try reader.string("groupID")
@@ -115,6 +128,7 @@ public struct DeleteGroupsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(groupID, "groupID")
             writer.int16(errorCode.rawValue)

@@ -32,6 +32,7 @@ public struct DeleteShareGroupOffsetsRequest: RequestMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
@@ -39,10 +40,19 @@ public struct DeleteShareGroupOffsetsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -61,12 +71,14 @@ public struct DeleteShareGroupOffsetsRequest: RequestMessage {
             self.topicName = topicName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             try writer.taggedFields(unknownTaggedFields)
@@ -111,6 +123,7 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
         self.responses = responses
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -120,12 +133,23 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
         try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
         try writer.structures(responses, "responses")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.responses != right.responses { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `responses` holds.
@@ -159,6 +183,7 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
@@ -168,6 +193,7 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             writer.uuid(topicID.rawValue)

@@ -37,6 +37,7 @@ public struct DeleteTopicsRequest: RequestMessage {
         self.timeoutMilliseconds = timeoutMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -47,6 +48,7 @@ public struct DeleteTopicsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version <= 5 { try writer.scalars(topicNames, "topicNames") }
@@ -60,6 +62,15 @@ public struct DeleteTopicsRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topicNames != right.topicNames { return false }
+        if left.topics != right.topics { return false }
+        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -83,6 +94,7 @@ public struct DeleteTopicsRequest: RequestMessage {
             self.topicID = topicID
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.optionalString("name", mayBeNull: true)
@@ -90,6 +102,7 @@ public struct DeleteTopicsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.optionalString(name, "name", mayBeNull: true)
             writer.uuid(topicID.rawValue)
@@ -125,6 +138,7 @@ public struct DeleteTopicsResponse: ResponseMessage {
         self.responses = responses
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -134,6 +148,7 @@ public struct DeleteTopicsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }
@@ -142,6 +157,14 @@ public struct DeleteTopicsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.responses != right.responses { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `responses` holds.
@@ -175,6 +198,7 @@ public struct DeleteTopicsResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -186,6 +210,7 @@ public struct DeleteTopicsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.optionalString(name, "name", mayBeNull: version == 6)

@@ -56,6 +56,7 @@ public struct DescribeACLsRequest: RequestMessage {
         self.permissionType = permissionType
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -70,6 +71,7 @@ public struct DescribeACLsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int8(resourceTypeFilter)
@@ -127,6 +129,7 @@ public struct DescribeACLsResponse: ResponseMessage {
         self.resources = resources
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -137,6 +140,7 @@ public struct DescribeACLsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -146,6 +150,16 @@ public struct DescribeACLsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.resources != right.resources { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `resources` holds.
@@ -179,6 +193,7 @@ public struct DescribeACLsResponse: ResponseMessage {
             self.aCLs = aCLs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -190,6 +205,7 @@ public struct DescribeACLsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int8(resourceType)
@@ -204,6 +220,16 @@ public struct DescribeACLsResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.resourceType != right.resourceType { return false }
+            if left.resourceName != right.resourceName { return false }
+            if left.patternType != right.patternType { return false }
+            if left.aCLs != right.aCLs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -238,6 +264,7 @@ public struct DescribeACLsResponse: ResponseMessage {
             self.permissionType = permissionType
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             principal = try reader.string("principal")
@@ -248,6 +275,7 @@ public struct DescribeACLsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(principal, "principal")
             try writer.string(host, "host")

@@ -31,6 +31,7 @@ public struct DescribeClientQuotasRequest: RequestMessage {
         self.strict = strict
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         components = try reader.structures("components")
@@ -39,6 +40,7 @@ public struct DescribeClientQuotasRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(components, "components")
         writer.bool(strict)
@@ -46,6 +48,14 @@ public struct DescribeClientQuotasRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.components != right.components { return false }
+        if left.strict != right.strict { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `components` holds.
@@ -74,6 +84,7 @@ public struct DescribeClientQuotasRequest: RequestMessage {
             self.match = match
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entityType = try reader.string("entityType")
@@ -83,6 +94,7 @@ public struct DescribeClientQuotasRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(entityType, "entityType")
             writer.int8(matchType)
@@ -132,6 +144,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
         self.entries = entries
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -142,6 +155,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -151,6 +165,16 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.entries != right.entries { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `entries` holds.
@@ -174,6 +198,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             self.values = values
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entity = try reader.structures("entity")
@@ -182,6 +207,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(entity, "entity")
             try writer.structures(values, "values")
@@ -189,6 +215,14 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.entity != right.entity { return false }
+            if left.values != right.values { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -213,6 +247,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             self.entityName = entityName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entityType = try reader.string("entityType")
@@ -221,6 +256,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(entityType, "entityType")
             try writer.optionalString(entityName, "entityName", mayBeNull: true)
@@ -252,6 +288,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             self.value = value
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             key = try reader.string("key")
@@ -260,6 +297,7 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(key, "key")
             writer.float64(value)

@@ -36,6 +36,7 @@ public struct DescribeClusterRequest: RequestMessage {
         self.includeFencedBrokers = includeFencedBrokers
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -45,6 +46,7 @@ public struct DescribeClusterRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.bool(includeClusterAuthorizedOperations)
@@ -119,6 +121,7 @@ public struct DescribeClusterResponse: ResponseMessage {
         self.clusterAuthorizedOperations = clusterAuthorizedOperations
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -133,6 +136,7 @@ public struct DescribeClusterResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
@@ -148,6 +152,20 @@ public struct DescribeClusterResponse: ResponseMessage {
         try writer.structures(brokers, "brokers")
         writer.int32(clusterAuthorizedOperations)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.endpointType != right.endpointType { return false }
+        if left.clusterID != right.clusterID { return false }
+        if left.controllerID != right.controllerID { return false }
+        if left.brokers != right.brokers { return false }
+        if left.clusterAuthorizedOperations != right.clusterAuthorizedOperations { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `brokers` holds.
@@ -186,6 +204,7 @@ public struct DescribeClusterResponse: ResponseMessage {
             self.isFenced = isFenced
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -197,6 +216,7 @@ public struct DescribeClusterResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int32(brokerID)

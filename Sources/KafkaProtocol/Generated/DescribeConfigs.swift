@@ -36,6 +36,7 @@ public struct DescribeConfigsRequest: RequestMessage {
         self.includeDocumentation = includeDocumentation
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -46,6 +47,7 @@ public struct DescribeConfigsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.structures(resources, "resources")
@@ -63,6 +65,15 @@ public struct DescribeConfigsRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.resources != right.resources { return false }
+        if left.includeSynonyms != right.includeSynonyms { return false }
+        if left.includeDocumentation != right.includeDocumentation { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `resources` holds.
@@ -91,6 +102,7 @@ public struct DescribeConfigsRequest: RequestMessage {
             self.configurationKeys = configurationKeys
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             resourceType = try reader.int8("resourceType")
@@ -100,6 +112,7 @@ public struct DescribeConfigsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int8(resourceType)
             try writer.string(resourceName, "resourceName")
@@ -139,6 +152,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -147,6 +161,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(results, "results")
@@ -154,6 +169,14 @@ public struct DescribeConfigsResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -192,6 +215,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             self.configs = configs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -203,6 +227,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
@@ -213,6 +238,17 @@ public struct DescribeConfigsResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.resourceType != right.resourceType { return false }
+            if left.resourceName != right.resourceName { return false }
+            if left.configs != right.configs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -272,6 +308,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             self.documentation = documentation
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -288,6 +325,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(name, "name")
@@ -307,6 +345,21 @@ public struct DescribeConfigsResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.value != right.value { return false }
+            if left.readOnly != right.readOnly { return false }
+            if left.isDefault != right.isDefault { return false }
+            if left.configSource != right.configSource { return false }
+            if left.isSensitive != right.isSensitive { return false }
+            if left.synonyms != right.synonyms { return false }
+            if left.configType != right.configType { return false }
+            if left.documentation != right.documentation { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -336,6 +389,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             self.source = source
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -345,6 +399,7 @@ public struct DescribeConfigsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.optionalString(value, "value", mayBeNull: true)

@@ -26,6 +26,7 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
         self.owners = owners
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         owners = try reader.optionalStructures("owners", mayBeNull: true)
@@ -33,12 +34,20 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalStructures(owners, "owners", mayBeNull: true)
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.owners != right.owners { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `owners` holds.
@@ -62,6 +71,7 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
             self.principalName = principalName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             principalType = try reader.string("principalType")
@@ -70,6 +80,7 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(principalType, "principalType")
             try writer.string(principalName, "principalName")
@@ -113,6 +124,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
         self.throttleTimeMilliseconds = throttleTimeMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -122,6 +134,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int16(errorCode.rawValue)
         try writer.structures(tokens, "tokens")
@@ -130,6 +143,15 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.errorCode != right.errorCode { return false }
+        if left.tokens != right.tokens { return false }
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `tokens` holds.
@@ -193,6 +215,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             self.renewers = renewers
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -210,6 +233,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(principalType, "principalType")
@@ -235,6 +259,22 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             }
             try writer.taggedFields(unknownTaggedFields)
         }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.principalType != right.principalType { return false }
+            if left.principalName != right.principalName { return false }
+            if left.tokenRequesterPrincipalType != right.tokenRequesterPrincipalType { return false }
+            if left.tokenRequesterPrincipalName != right.tokenRequesterPrincipalName { return false }
+            if left.issueTimestamp != right.issueTimestamp { return false }
+            if left.expiryTimestamp != right.expiryTimestamp { return false }
+            if left.maxTimestamp != right.maxTimestamp { return false }
+            if left.tokenID != right.tokenID { return false }
+            if left.hmac != right.hmac { return false }
+            if left.renewers != right.renewers { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
+        }
     }
 
     /// What `renewers` holds.
@@ -258,6 +298,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             self.principalName = principalName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             principalType = try reader.string("principalType")
@@ -266,6 +307,7 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(principalType, "principalType")
             try writer.string(principalName, "principalName")

@@ -27,15 +27,24 @@ public struct DescribeProducersRequest: RequestMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topics = try reader.structures("topics")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -59,6 +68,7 @@ public struct DescribeProducersRequest: RequestMessage {
             self.partitionIndexes = partitionIndexes
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -66,6 +76,7 @@ public struct DescribeProducersRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.scalars(partitionIndexes, "partitionIndexes")
@@ -101,6 +112,7 @@ public struct DescribeProducersResponse: ResponseMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -108,10 +120,19 @@ public struct DescribeProducersResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -135,6 +156,7 @@ public struct DescribeProducersResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -142,10 +164,19 @@ public struct DescribeProducersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -180,6 +211,7 @@ public struct DescribeProducersResponse: ResponseMessage {
             self.activeProducers = activeProducers
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -189,12 +221,23 @@ public struct DescribeProducersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
             try writer.structures(activeProducers, "activeProducers")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.partitionIndex != right.partitionIndex { return false }
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.activeProducers != right.activeProducers { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -239,6 +282,7 @@ public struct DescribeProducersResponse: ResponseMessage {
             self.currentTxnStartOffset = currentTxnStartOffset
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             producerID = ProducerID(try reader.int64("producerID"))
@@ -250,6 +294,7 @@ public struct DescribeProducersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(producerID.rawValue)
             writer.int32(producerEpoch)

@@ -37,6 +37,7 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
         self.cursor = cursor
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topics = try reader.structures("topics")
@@ -45,11 +46,21 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(topics, "topics")
         writer.int32(responsePartitionLimit)
         try writer.optionalStructure(cursor, "cursor", mayBeNull: true)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topics != right.topics { return false }
+        if left.responsePartitionLimit != right.responsePartitionLimit { return false }
+        if left.cursor != right.cursor { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -68,12 +79,14 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
             self.name = name
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.taggedFields(unknownTaggedFields)
@@ -101,6 +114,7 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
             self.partitionIndex = partitionIndex
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
@@ -108,6 +122,7 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             writer.int32(partitionIndex)
@@ -148,6 +163,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
         self.nextCursor = nextCursor
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -156,11 +172,21 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(topics, "topics")
         try writer.optionalStructure(nextCursor, "nextCursor", mayBeNull: true)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.topics != right.topics { return false }
+        if left.nextCursor != right.nextCursor { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -204,6 +230,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             self.topicAuthorizedOperations = topicAuthorizedOperations
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -215,6 +242,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(name, "name", mayBeNull: true)
@@ -223,6 +251,18 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             try writer.structures(partitions, "partitions")
             writer.int32(topicAuthorizedOperations)
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.name != right.name { return false }
+            if left.topicID != right.topicID { return false }
+            if left.isInternal != right.isInternal { return false }
+            if left.partitions != right.partitions { return false }
+            if left.topicAuthorizedOperations != right.topicAuthorizedOperations { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -282,6 +322,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             self.offlineReplicas = offlineReplicas
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -297,6 +338,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             writer.int32(partitionIndex)
@@ -333,6 +375,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             self.partitionIndex = partitionIndex
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicName = try reader.string("topicName")
@@ -340,6 +383,7 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topicName, "topicName")
             writer.int32(partitionIndex)

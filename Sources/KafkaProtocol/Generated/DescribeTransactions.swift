@@ -27,12 +27,14 @@ public struct DescribeTransactionsRequest: RequestMessage {
         self.transactionalIDs = transactionalIDs
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         transactionalIDs = try reader.scalars("transactionalIDs")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.scalars(transactionalIDs, "transactionalIDs")
         try writer.taggedFields(unknownTaggedFields)
@@ -66,6 +68,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
         self.transactionStates = transactionStates
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -73,10 +76,19 @@ public struct DescribeTransactionsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(transactionStates, "transactionStates")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.transactionStates != right.transactionStates { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `transactionStates` holds.
@@ -130,6 +142,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
             self.topics = topics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -143,6 +156,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.string(transactionalID, "transactionalID")
@@ -153,6 +167,22 @@ public struct DescribeTransactionsResponse: ResponseMessage {
             writer.int16(producerEpoch.rawValue)
             try writer.structures(topics, "topics")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.transactionalID != right.transactionalID { return false }
+            if left.transactionState != right.transactionState { return false }
+            if left.transactionTimeoutMilliseconds != right.transactionTimeoutMilliseconds { return false }
+            if left.transactionStartTimeMilliseconds != right.transactionStartTimeMilliseconds {
+                return false
+            }
+            if left.producerID != right.producerID { return false }
+            if left.producerEpoch != right.producerEpoch { return false }
+            if left.topics != right.topics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -177,6 +207,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topic = try reader.string("topic")
@@ -184,6 +215,7 @@ public struct DescribeTransactionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topic, "topic")
             try writer.scalars(partitions, "partitions")

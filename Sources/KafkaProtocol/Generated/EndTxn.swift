@@ -42,6 +42,7 @@ public struct EndTxnRequest: RequestMessage {
         self.committed = committed
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         transactionalID = try reader.string("transactionalID")
@@ -52,6 +53,7 @@ public struct EndTxnRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(transactionalID, "transactionalID")
         writer.int64(producerID.rawValue)
@@ -101,6 +103,7 @@ public struct EndTxnResponse: ResponseMessage {
         self.producerEpoch = producerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -112,6 +115,7 @@ public struct EndTxnResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)

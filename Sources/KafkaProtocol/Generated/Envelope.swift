@@ -36,6 +36,7 @@ public struct EnvelopeRequest: RequestMessage {
         self.clientHostAddress = clientHostAddress
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         requestData = try reader.bytes("requestData")
@@ -44,6 +45,7 @@ public struct EnvelopeRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.bytes(requestData, "requestData")
         try writer.optionalBytes(requestPrincipal, "requestPrincipal", mayBeNull: true)
@@ -79,6 +81,7 @@ public struct EnvelopeResponse: ResponseMessage {
         self.errorCode = errorCode
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         responseData = try reader.optionalBytes("responseData", mayBeNull: true)
@@ -86,6 +89,7 @@ public struct EnvelopeResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalBytes(responseData, "responseData", mayBeNull: true)
         writer.int16(errorCode.rawValue)

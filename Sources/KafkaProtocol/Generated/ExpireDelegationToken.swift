@@ -31,6 +31,7 @@ public struct ExpireDelegationTokenRequest: RequestMessage {
         self.expiryTimePeriodMilliseconds = expiryTimePeriodMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         hmac = try reader.bytes("hmac")
@@ -39,6 +40,7 @@ public struct ExpireDelegationTokenRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.bytes(hmac, "hmac")
         writer.int64(expiryTimePeriodMilliseconds)
@@ -81,6 +83,7 @@ public struct ExpireDelegationTokenResponse: ResponseMessage {
         self.throttleTimeMilliseconds = throttleTimeMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -90,6 +93,7 @@ public struct ExpireDelegationTokenResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int16(errorCode.rawValue)
         writer.int64(expiryTimestampMilliseconds)

@@ -43,6 +43,7 @@ public struct FetchSnapshotRequest: RequestMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         replicaID = try reader.int32("replicaID")
@@ -59,6 +60,7 @@ public struct FetchSnapshotRequest: RequestMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(replicaID)
         writer.int32(maxBytes)
@@ -70,6 +72,16 @@ public struct FetchSnapshotRequest: RequestMessage {
             writer.endTag(&tags)
         }
         try writer.endTaggedFields(&tags)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.clusterID != right.clusterID { return false }
+        if left.replicaID != right.replicaID { return false }
+        if left.maxBytes != right.maxBytes { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -93,6 +105,7 @@ public struct FetchSnapshotRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -100,10 +113,19 @@ public struct FetchSnapshotRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -143,6 +165,7 @@ public struct FetchSnapshotRequest: RequestMessage {
             self.replicaDirectoryID = replicaDirectoryID
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -161,6 +184,7 @@ public struct FetchSnapshotRequest: RequestMessage {
             }
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int32(partition)
@@ -198,6 +222,7 @@ public struct FetchSnapshotRequest: RequestMessage {
             self.epoch = epoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             endOffset = Offset(try reader.int64("endOffset"))
@@ -205,6 +230,7 @@ public struct FetchSnapshotRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(endOffset.rawValue)
             writer.int32(epoch)
@@ -250,6 +276,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
         self.nodeEndpoints = nodeEndpoints
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -267,6 +294,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
@@ -279,6 +307,16 @@ public struct FetchSnapshotResponse: ResponseMessage {
             writer.endTag(&tags)
         }
         try writer.endTaggedFields(&tags)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.topics != right.topics { return false }
+        if left.nodeEndpoints != right.nodeEndpoints { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -302,6 +340,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -309,10 +348,19 @@ public struct FetchSnapshotResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -362,6 +410,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             self.unalignedRecords = unalignedRecords
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             index = try reader.int32("index")
@@ -381,6 +430,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             }
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(index)
             writer.int16(errorCode.rawValue)
@@ -419,6 +469,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             self.epoch = epoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             endOffset = Offset(try reader.int64("endOffset"))
@@ -426,6 +477,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(endOffset.rawValue)
             writer.int32(epoch)
@@ -454,6 +506,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             self.leaderEpoch = leaderEpoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             leaderID = try reader.int32("leaderID")
@@ -461,6 +514,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(leaderID)
             writer.int32(leaderEpoch.rawValue)
@@ -494,6 +548,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             nodeID = try reader.int32("nodeID")
@@ -502,6 +557,7 @@ public struct FetchSnapshotResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(nodeID)
             try writer.string(host, "host")

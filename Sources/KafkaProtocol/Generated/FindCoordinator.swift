@@ -36,6 +36,7 @@ public struct FindCoordinatorRequest: RequestMessage {
         self.coordinatorKeys = coordinatorKeys
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -46,6 +47,7 @@ public struct FindCoordinatorRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version <= 3 {
@@ -122,6 +124,7 @@ public struct FindCoordinatorResponse: ResponseMessage {
         self.coordinators = coordinators
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -138,6 +141,7 @@ public struct FindCoordinatorResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }
@@ -173,6 +177,19 @@ public struct FindCoordinatorResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.nodeID != right.nodeID { return false }
+        if left.host != right.host { return false }
+        if left.port != right.port { return false }
+        if left.coordinators != right.coordinators { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `coordinators` holds.
@@ -216,6 +233,7 @@ public struct FindCoordinatorResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             key = try reader.string("key")
@@ -227,6 +245,7 @@ public struct FindCoordinatorResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(key, "key")
             writer.int32(nodeID)

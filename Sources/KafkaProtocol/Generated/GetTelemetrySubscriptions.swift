@@ -27,12 +27,14 @@ public struct GetTelemetrySubscriptionsRequest: RequestMessage {
         self.clientInstanceID = clientInstanceID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         clientInstanceID = try reader.uuid("clientInstanceID")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uuid(clientInstanceID)
         try writer.taggedFields(unknownTaggedFields)
@@ -101,6 +103,7 @@ public struct GetTelemetrySubscriptionsResponse: ResponseMessage {
         self.requestedMetrics = requestedMetrics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -115,6 +118,7 @@ public struct GetTelemetrySubscriptionsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

@@ -41,6 +41,7 @@ public struct HeartbeatRequest: RequestMessage {
         self.groupInstanceID = groupInstanceID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -52,6 +53,7 @@ public struct HeartbeatRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(groupID, "groupID")
@@ -96,6 +98,7 @@ public struct HeartbeatResponse: ResponseMessage {
         self.errorCode = errorCode
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -105,6 +108,7 @@ public struct HeartbeatResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }

@@ -52,6 +52,7 @@ public struct InitProducerIDRequest: RequestMessage {
         self.keepPreparedTxn = keepPreparedTxn
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -65,6 +66,7 @@ public struct InitProducerIDRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.optionalString(transactionalID, "transactionalID", mayBeNull: true)
@@ -143,6 +145,7 @@ public struct InitProducerIDResponse: ResponseMessage {
         self.ongoingTxnProducerEpoch = ongoingTxnProducerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -158,6 +161,7 @@ public struct InitProducerIDResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)

@@ -61,6 +61,7 @@ public struct JoinGroupRequest: RequestMessage {
         self.reason = reason
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -76,6 +77,7 @@ public struct JoinGroupRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(groupID, "groupID")
@@ -94,6 +96,20 @@ public struct JoinGroupRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.sessionTimeoutMilliseconds != right.sessionTimeoutMilliseconds { return false }
+        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
+        if left.memberID != right.memberID { return false }
+        if left.groupInstanceID != right.groupInstanceID { return false }
+        if left.protocolType != right.protocolType { return false }
+        if left.protocols != right.protocols { return false }
+        if left.reason != right.reason { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `protocols` holds.
@@ -117,6 +133,7 @@ public struct JoinGroupRequest: RequestMessage {
             self.metadata = metadata
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -125,6 +142,7 @@ public struct JoinGroupRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.bytes(metadata, "metadata")
@@ -198,6 +216,7 @@ public struct JoinGroupResponse: ResponseMessage {
         self.members = members
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -214,6 +233,7 @@ public struct JoinGroupResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 2 { writer.int32(throttleTimeMilliseconds) }
@@ -233,6 +253,21 @@ public struct JoinGroupResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.generationID != right.generationID { return false }
+        if left.protocolType != right.protocolType { return false }
+        if left.protocolName != right.protocolName { return false }
+        if left.leader != right.leader { return false }
+        if left.skipAssignment != right.skipAssignment { return false }
+        if left.memberID != right.memberID { return false }
+        if left.members != right.members { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `members` holds.
@@ -261,6 +296,7 @@ public struct JoinGroupResponse: ResponseMessage {
             self.metadata = metadata
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -273,6 +309,7 @@ public struct JoinGroupResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(memberID, "memberID")

@@ -36,6 +36,7 @@ public struct LeaveGroupRequest: RequestMessage {
         self.members = members
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -46,6 +47,7 @@ public struct LeaveGroupRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(groupID, "groupID")
@@ -63,6 +65,15 @@ public struct LeaveGroupRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.memberID != right.memberID { return false }
+        if left.members != right.members { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `members` holds.
@@ -91,6 +102,7 @@ public struct LeaveGroupRequest: RequestMessage {
             self.reason = reason
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -101,6 +113,7 @@ public struct LeaveGroupRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(memberID, "memberID")
@@ -146,6 +159,7 @@ public struct LeaveGroupResponse: ResponseMessage {
         self.members = members
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -156,6 +170,7 @@ public struct LeaveGroupResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }
@@ -169,6 +184,15 @@ public struct LeaveGroupResponse: ResponseMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.members != right.members { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `members` holds.
@@ -197,6 +221,7 @@ public struct LeaveGroupResponse: ResponseMessage {
             self.errorCode = errorCode
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             memberID = try reader.string("memberID")
@@ -206,6 +231,7 @@ public struct LeaveGroupResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(memberID, "memberID")
             try writer.optionalString(groupInstanceID, "groupInstanceID", mayBeNull: true)

@@ -42,6 +42,7 @@ public struct ListTransactionsRequest: RequestMessage {
         self.transactionalIDPattern = transactionalIDPattern
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -54,6 +55,7 @@ public struct ListTransactionsRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.scalars(stateFilters, "stateFilters")
@@ -109,6 +111,7 @@ public struct ListTransactionsResponse: ResponseMessage {
         self.transactionStates = transactionStates
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -118,12 +121,23 @@ public struct ListTransactionsResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
         try writer.scalars(unknownStateFilters, "unknownStateFilters")
         try writer.structures(transactionStates, "transactionStates")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.unknownStateFilters != right.unknownStateFilters { return false }
+        if left.transactionStates != right.transactionStates { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `transactionStates` holds.
@@ -152,6 +166,7 @@ public struct ListTransactionsResponse: ResponseMessage {
             self.transactionState = transactionState
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             transactionalID = try reader.string("transactionalID")
@@ -160,6 +175,7 @@ public struct ListTransactionsResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(transactionalID, "transactionalID")
             writer.int64(producerID.rawValue)

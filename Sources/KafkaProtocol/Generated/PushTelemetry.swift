@@ -47,6 +47,7 @@ public struct PushTelemetryRequest: RequestMessage {
         self.metrics = metrics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         clientInstanceID = try reader.uuid("clientInstanceID")
@@ -57,6 +58,7 @@ public struct PushTelemetryRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uuid(clientInstanceID)
         writer.int32(subscriptionID)
@@ -94,6 +96,7 @@ public struct PushTelemetryResponse: ResponseMessage {
         self.errorCode = errorCode
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -101,6 +104,7 @@ public struct PushTelemetryResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

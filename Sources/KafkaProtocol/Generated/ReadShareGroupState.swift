@@ -32,6 +32,7 @@ public struct ReadShareGroupStateRequest: RequestMessage {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
@@ -39,10 +40,19 @@ public struct ReadShareGroupStateRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -66,6 +76,7 @@ public struct ReadShareGroupStateRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -73,10 +84,19 @@ public struct ReadShareGroupStateRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -101,6 +121,7 @@ public struct ReadShareGroupStateRequest: RequestMessage {
             self.leaderEpoch = leaderEpoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partition = try reader.int32("partition")
@@ -108,6 +129,7 @@ public struct ReadShareGroupStateRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partition)
             writer.int32(leaderEpoch.rawValue)
@@ -138,15 +160,24 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         results = try reader.structures("results")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(results, "results")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -170,6 +201,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -177,10 +209,19 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -225,6 +266,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             self.stateBatches = stateBatches
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partition = try reader.int32("partition")
@@ -236,6 +278,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partition)
             writer.int16(errorCode.rawValue)
@@ -244,6 +287,18 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             writer.int64(startOffset.rawValue)
             try writer.structures(stateBatches, "stateBatches")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.partition != right.partition { return false }
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.stateEpoch != right.stateEpoch { return false }
+            if left.startOffset != right.startOffset { return false }
+            if left.stateBatches != right.stateBatches { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -278,6 +333,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             self.deliveryCount = deliveryCount
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             firstOffset = Offset(try reader.int64("firstOffset"))
@@ -287,6 +343,7 @@ public struct ReadShareGroupStateResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(firstOffset.rawValue)
             writer.int64(lastOffset.rawValue)

@@ -37,6 +37,7 @@ public struct RemoveRaftVoterRequest: RequestMessage {
         self.voterDirectoryID = voterDirectoryID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         clusterID = try reader.optionalString("clusterID", mayBeNull: true)
@@ -45,6 +46,7 @@ public struct RemoveRaftVoterRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalString(clusterID, "clusterID", mayBeNull: true)
         writer.int32(voterID)
@@ -85,6 +87,7 @@ public struct RemoveRaftVoterResponse: ResponseMessage {
         self.errorMessage = errorMessage
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -93,6 +96,7 @@ public struct RemoveRaftVoterResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

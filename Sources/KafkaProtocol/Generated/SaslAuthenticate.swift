@@ -26,6 +26,7 @@ public struct SaslAuthenticateRequest: RequestMessage {
         self.authBytes = authBytes
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         authBytes = try reader.bytes("authBytes")
@@ -33,6 +34,7 @@ public struct SaslAuthenticateRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.bytes(authBytes, "authBytes")
         if !writer.isFlexible {
@@ -79,6 +81,7 @@ public struct SaslAuthenticateResponse: ResponseMessage {
         self.sessionLifetimeMilliseconds = sessionLifetimeMilliseconds
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -90,6 +93,7 @@ public struct SaslAuthenticateResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int16(errorCode.rawValue)

@@ -23,11 +23,13 @@ public struct SaslHandshakeRequest: RequestMessage {
         self.mechanism = mechanism
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         mechanism = try reader.string("mechanism")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(mechanism, "mechanism")
     }
@@ -57,12 +59,14 @@ public struct SaslHandshakeResponse: ResponseMessage {
         self.mechanisms = mechanisms
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         errorCode = ErrorCode(try reader.int16("errorCode"))
         mechanisms = try reader.scalars("mechanisms")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int16(errorCode.rawValue)
         try writer.scalars(mechanisms, "mechanisms")

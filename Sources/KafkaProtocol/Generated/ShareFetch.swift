@@ -83,6 +83,7 @@ public struct ShareFetchRequest: RequestMessage {
         self.forgottenTopicsData = forgottenTopicsData
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -101,6 +102,7 @@ public struct ShareFetchRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.optionalString(groupID, "groupID", mayBeNull: true)
@@ -126,6 +128,24 @@ public struct ShareFetchRequest: RequestMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.memberID != right.memberID { return false }
+        if left.shareSessionEpoch != right.shareSessionEpoch { return false }
+        if left.maxWaitMilliseconds != right.maxWaitMilliseconds { return false }
+        if left.minBytes != right.minBytes { return false }
+        if left.maxBytes != right.maxBytes { return false }
+        if left.maxRecords != right.maxRecords { return false }
+        if left.batchSize != right.batchSize { return false }
+        if left.shareAcquireMode != right.shareAcquireMode { return false }
+        if left.isRenewAck != right.isRenewAck { return false }
+        if left.topics != right.topics { return false }
+        if left.forgottenTopicsData != right.forgottenTopicsData { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
+    }
+
     /// What `topics` holds.
     public struct FetchTopic: WireStructure {
         public static let minimumByteCount = 18
@@ -147,6 +167,7 @@ public struct ShareFetchRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -154,10 +175,19 @@ public struct ShareFetchRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -182,6 +212,7 @@ public struct ShareFetchRequest: RequestMessage {
             self.acknowledgementBatches = acknowledgementBatches
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -189,10 +220,19 @@ public struct ShareFetchRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             try writer.structures(acknowledgementBatches, "acknowledgementBatches")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.partitionIndex != right.partitionIndex { return false }
+            if left.acknowledgementBatches != right.acknowledgementBatches { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -222,6 +262,7 @@ public struct ShareFetchRequest: RequestMessage {
             self.acknowledgeTypes = acknowledgeTypes
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             firstOffset = Offset(try reader.int64("firstOffset"))
@@ -230,6 +271,7 @@ public struct ShareFetchRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(firstOffset.rawValue)
             writer.int64(lastOffset.rawValue)
@@ -259,6 +301,7 @@ public struct ShareFetchRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -266,6 +309,7 @@ public struct ShareFetchRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")
@@ -321,6 +365,7 @@ public struct ShareFetchResponse: ResponseMessage {
         self.nodeEndpoints = nodeEndpoints
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -332,6 +377,7 @@ public struct ShareFetchResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -340,6 +386,20 @@ public struct ShareFetchResponse: ResponseMessage {
         try writer.structures(responses, "responses")
         try writer.structures(nodeEndpoints, "nodeEndpoints")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.acquisitionLockTimeoutMilliseconds != right.acquisitionLockTimeoutMilliseconds {
+            return false
+        }
+        if left.responses != right.responses { return false }
+        if left.nodeEndpoints != right.nodeEndpoints { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `responses` holds.
@@ -363,6 +423,7 @@ public struct ShareFetchResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -370,10 +431,19 @@ public struct ShareFetchResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.structures(partitions, "partitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -428,6 +498,7 @@ public struct ShareFetchResponse: ResponseMessage {
             self.acquiredRecords = acquiredRecords
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -441,6 +512,7 @@ public struct ShareFetchResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)
@@ -451,6 +523,20 @@ public struct ShareFetchResponse: ResponseMessage {
             try writer.records(records, "records")
             try writer.structures(acquiredRecords, "acquiredRecords")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.partitionIndex != right.partitionIndex { return false }
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.acknowledgeErrorCode != right.acknowledgeErrorCode { return false }
+            if left.acknowledgeErrorMessage != right.acknowledgeErrorMessage { return false }
+            if left.currentLeader != right.currentLeader { return false }
+            if left.records != right.records { return false }
+            if left.acquiredRecords != right.acquiredRecords { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -475,6 +561,7 @@ public struct ShareFetchResponse: ResponseMessage {
             self.leaderEpoch = leaderEpoch
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             leaderID = try reader.int32("leaderID")
@@ -482,6 +569,7 @@ public struct ShareFetchResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(leaderID)
             writer.int32(leaderEpoch.rawValue)
@@ -515,6 +603,7 @@ public struct ShareFetchResponse: ResponseMessage {
             self.deliveryCount = deliveryCount
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             firstOffset = Offset(try reader.int64("firstOffset"))
@@ -523,6 +612,7 @@ public struct ShareFetchResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(firstOffset.rawValue)
             writer.int64(lastOffset.rawValue)
@@ -562,6 +652,7 @@ public struct ShareFetchResponse: ResponseMessage {
             self.rack = rack
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             nodeID = try reader.int32("nodeID")
@@ -571,6 +662,7 @@ public struct ShareFetchResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(nodeID)
             try writer.string(host, "host")

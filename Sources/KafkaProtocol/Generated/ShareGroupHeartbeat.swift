@@ -47,6 +47,7 @@ public struct ShareGroupHeartbeatRequest: RequestMessage {
         self.subscribedTopicNames = subscribedTopicNames
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
@@ -57,6 +58,7 @@ public struct ShareGroupHeartbeatRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.string(memberID, "memberID")
@@ -119,6 +121,7 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
         self.assignment = assignment
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -131,6 +134,7 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -158,15 +162,24 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
             self.topicPartitions = topicPartitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicPartitions = try reader.structures("topicPartitions")
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(topicPartitions, "topicPartitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicPartitions != right.topicPartitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -191,6 +204,7 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -198,6 +212,7 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")

@@ -33,6 +33,7 @@ public struct StreamsGroupDescribeRequest: RequestMessage {
         self.includeAuthorizedOperations = includeAuthorizedOperations
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupIDs = try reader.scalars("groupIDs")
@@ -40,6 +41,7 @@ public struct StreamsGroupDescribeRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.scalars(groupIDs, "groupIDs")
         writer.bool(includeAuthorizedOperations)
@@ -74,6 +76,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         self.groups = groups
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -81,10 +84,19 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         try writer.structures(groups, "groups")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.groups != right.groups { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `groups` holds.
@@ -143,6 +155,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.authorizedOperations = authorizedOperations
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             errorCode = ErrorCode(try reader.int16("errorCode"))
@@ -157,6 +170,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
@@ -168,6 +182,21 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             try writer.structures(members, "members")
             writer.int32(authorizedOperations)
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.errorCode != right.errorCode { return false }
+            if left.errorMessage != right.errorMessage { return false }
+            if left.groupID != right.groupID { return false }
+            if left.groupState != right.groupState { return false }
+            if left.groupEpoch != right.groupEpoch { return false }
+            if left.assignmentEpoch != right.assignmentEpoch { return false }
+            if left.topology != right.topology { return false }
+            if left.members != right.members { return false }
+            if left.authorizedOperations != right.authorizedOperations { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -192,6 +221,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.subtopologies = subtopologies
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             epoch = try reader.int32("epoch")
@@ -199,10 +229,19 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(epoch)
             try writer.optionalStructures(subtopologies, "subtopologies", mayBeNull: true)
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.epoch != right.epoch { return false }
+            if left.subtopologies != right.subtopologies { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -242,6 +281,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.repartitionSourceTopics = repartitionSourceTopics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -252,6 +292,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             try writer.scalars(sourceTopics, "sourceTopics")
@@ -259,6 +300,17 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             try writer.structures(stateChangelogTopics, "stateChangelogTopics")
             try writer.structures(repartitionSourceTopics, "repartitionSourceTopics")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.subtopologyID != right.subtopologyID { return false }
+            if left.sourceTopics != right.sourceTopics { return false }
+            if left.repartitionSinkTopics != right.repartitionSinkTopics { return false }
+            if left.stateChangelogTopics != right.stateChangelogTopics { return false }
+            if left.repartitionSourceTopics != right.repartitionSourceTopics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -348,6 +400,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.isClassic = isClassic
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             memberID = try reader.string("memberID")
@@ -368,6 +421,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(memberID, "memberID")
             writer.int32(memberEpoch)
@@ -385,6 +439,27 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             try targetAssignment.encode(to: &writer)
             writer.bool(isClassic)
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.memberID != right.memberID { return false }
+            if left.memberEpoch != right.memberEpoch { return false }
+            if left.instanceID != right.instanceID { return false }
+            if left.rackID != right.rackID { return false }
+            if left.clientID != right.clientID { return false }
+            if left.clientHost != right.clientHost { return false }
+            if left.topologyEpoch != right.topologyEpoch { return false }
+            if left.processID != right.processID { return false }
+            if left.userEndpoint != right.userEndpoint { return false }
+            if left.clientTags != right.clientTags { return false }
+            if left.taskOffsets != right.taskOffsets { return false }
+            if left.taskEndOffsets != right.taskEndOffsets { return false }
+            if left.assignment != right.assignment { return false }
+            if left.targetAssignment != right.targetAssignment { return false }
+            if left.isClassic != right.isClassic { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -409,6 +484,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             host = try reader.string("host")
@@ -416,6 +492,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(host, "host")
             writer.uint16(port)
@@ -454,6 +531,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.topicConfigs = topicConfigs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -463,12 +541,23 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int32(partitions)
             writer.int16(replicationFactor)
             try writer.structures(topicConfigs, "topicConfigs")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.replicationFactor != right.replicationFactor { return false }
+            if left.topicConfigs != right.topicConfigs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -493,6 +582,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.value = value
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             key = try reader.string("key")
@@ -500,6 +590,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(key, "key")
             try writer.string(value, "value")
@@ -533,6 +624,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.offset = offset
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -541,6 +633,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             writer.int32(partition)
@@ -575,6 +668,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.warmupTasks = warmupTasks
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             activeTasks = try reader.structures("activeTasks")
@@ -583,11 +677,21 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.structures(activeTasks, "activeTasks")
             try writer.structures(standbyTasks, "standbyTasks")
             try writer.structures(warmupTasks, "warmupTasks")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.activeTasks != right.activeTasks { return false }
+            if left.standbyTasks != right.standbyTasks { return false }
+            if left.warmupTasks != right.warmupTasks { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -612,6 +716,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -619,6 +724,7 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             try writer.scalars(partitions, "partitions")

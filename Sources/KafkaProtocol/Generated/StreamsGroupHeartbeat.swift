@@ -108,6 +108,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         self.shutdownApplication = shutdownApplication
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
@@ -130,6 +131,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.string(memberID, "memberID")
@@ -149,6 +151,29 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         try writer.optionalStructures(taskEndOffsets, "taskEndOffsets", mayBeNull: true)
         writer.bool(shutdownApplication)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.memberID != right.memberID { return false }
+        if left.memberEpoch != right.memberEpoch { return false }
+        if left.endpointInformationEpoch != right.endpointInformationEpoch { return false }
+        if left.instanceID != right.instanceID { return false }
+        if left.rackID != right.rackID { return false }
+        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
+        if left.topology != right.topology { return false }
+        if left.activeTasks != right.activeTasks { return false }
+        if left.standbyTasks != right.standbyTasks { return false }
+        if left.warmupTasks != right.warmupTasks { return false }
+        if left.processID != right.processID { return false }
+        if left.userEndpoint != right.userEndpoint { return false }
+        if left.clientTags != right.clientTags { return false }
+        if left.taskOffsets != right.taskOffsets { return false }
+        if left.taskEndOffsets != right.taskEndOffsets { return false }
+        if left.shutdownApplication != right.shutdownApplication { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topology` holds.
@@ -172,6 +197,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.subtopologies = subtopologies
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             epoch = try reader.int32("epoch")
@@ -179,10 +205,19 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(epoch)
             try writer.structures(subtopologies, "subtopologies")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.epoch != right.epoch { return false }
+            if left.subtopologies != right.subtopologies { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -232,6 +267,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.copartitionGroups = copartitionGroups
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -244,6 +280,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             try writer.scalars(sourceTopics, "sourceTopics")
@@ -253,6 +290,19 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             try writer.structures(repartitionSourceTopics, "repartitionSourceTopics")
             try writer.structures(copartitionGroups, "copartitionGroups")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.subtopologyID != right.subtopologyID { return false }
+            if left.sourceTopics != right.sourceTopics { return false }
+            if left.sourceTopicRegex != right.sourceTopicRegex { return false }
+            if left.stateChangelogTopics != right.stateChangelogTopics { return false }
+            if left.repartitionSinkTopics != right.repartitionSinkTopics { return false }
+            if left.repartitionSourceTopics != right.repartitionSourceTopics { return false }
+            if left.copartitionGroups != right.copartitionGroups { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -282,6 +332,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.repartitionSourceTopics = repartitionSourceTopics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             sourceTopics = try reader.scalars("sourceTopics")
@@ -290,6 +341,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.scalars(sourceTopics, "sourceTopics")
             try writer.scalars(sourceTopicRegex, "sourceTopicRegex")
@@ -319,6 +371,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             host = try reader.string("host")
@@ -326,6 +379,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(host, "host")
             writer.uint16(port)
@@ -364,6 +418,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.topicConfigs = topicConfigs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -373,12 +428,23 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int32(partitions)
             writer.int16(replicationFactor)
             try writer.structures(topicConfigs, "topicConfigs")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.replicationFactor != right.replicationFactor { return false }
+            if left.topicConfigs != right.topicConfigs { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -403,6 +469,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.value = value
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             key = try reader.string("key")
@@ -410,6 +477,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(key, "key")
             try writer.string(value, "value")
@@ -438,6 +506,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -445,6 +514,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             try writer.scalars(partitions, "partitions")
@@ -478,6 +548,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             self.offset = offset
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -486,6 +557,7 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             writer.int32(partition)
@@ -582,6 +654,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
         self.partitionsByUserEndpoint = partitionsByUserEndpoint
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -601,6 +674,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -617,6 +691,26 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
         writer.int32(endpointInformationEpoch)
         try writer.optionalStructures(partitionsByUserEndpoint, "partitionsByUserEndpoint", mayBeNull: true)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.memberID != right.memberID { return false }
+        if left.memberEpoch != right.memberEpoch { return false }
+        if left.heartbeatIntervalMilliseconds != right.heartbeatIntervalMilliseconds { return false }
+        if left.acceptableRecoveryLag != right.acceptableRecoveryLag { return false }
+        if left.taskOffsetIntervalMilliseconds != right.taskOffsetIntervalMilliseconds { return false }
+        if left.status != right.status { return false }
+        if left.activeTasks != right.activeTasks { return false }
+        if left.standbyTasks != right.standbyTasks { return false }
+        if left.warmupTasks != right.warmupTasks { return false }
+        if left.endpointInformationEpoch != right.endpointInformationEpoch { return false }
+        if left.partitionsByUserEndpoint != right.partitionsByUserEndpoint { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `status` holds.
@@ -640,6 +734,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             self.statusDetail = statusDetail
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             statusCode = try reader.int8("statusCode")
@@ -647,6 +742,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int8(statusCode)
             try writer.string(statusDetail, "statusDetail")
@@ -680,6 +776,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             self.standbyPartitions = standbyPartitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             userEndpoint = try reader.structure("userEndpoint")
@@ -688,11 +785,21 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try userEndpoint.encode(to: &writer)
             try writer.structures(activePartitions, "activePartitions")
             try writer.structures(standbyPartitions, "standbyPartitions")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.userEndpoint != right.userEndpoint { return false }
+            if left.activePartitions != right.activePartitions { return false }
+            if left.standbyPartitions != right.standbyPartitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -717,6 +824,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             host = try reader.string("host")
@@ -724,6 +832,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(host, "host")
             writer.uint16(port)
@@ -752,6 +861,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             subtopologyID = try reader.string("subtopologyID")
@@ -759,6 +869,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(subtopologyID, "subtopologyID")
             try writer.scalars(partitions, "partitions")
@@ -787,6 +898,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topic = try reader.string("topic")
@@ -794,6 +906,7 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topic, "topic")
             try writer.scalars(partitions, "partitions")

@@ -56,6 +56,7 @@ public struct SyncGroupRequest: RequestMessage {
         self.assignments = assignments
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -70,6 +71,7 @@ public struct SyncGroupRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(groupID, "groupID")
@@ -87,6 +89,19 @@ public struct SyncGroupRequest: RequestMessage {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.groupID != right.groupID { return false }
+        if left.generationID != right.generationID { return false }
+        if left.memberID != right.memberID { return false }
+        if left.groupInstanceID != right.groupInstanceID { return false }
+        if left.protocolType != right.protocolType { return false }
+        if left.protocolName != right.protocolName { return false }
+        if left.assignments != right.assignments { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `assignments` holds.
@@ -110,6 +125,7 @@ public struct SyncGroupRequest: RequestMessage {
             self.assignment = assignment
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             memberID = try reader.string("memberID")
@@ -118,6 +134,7 @@ public struct SyncGroupRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(memberID, "memberID")
             try writer.bytes(assignment, "assignment")
@@ -171,6 +188,7 @@ public struct SyncGroupResponse: ResponseMessage {
         self.assignment = assignment
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -183,6 +201,7 @@ public struct SyncGroupResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }

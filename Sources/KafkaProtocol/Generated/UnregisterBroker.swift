@@ -26,12 +26,14 @@ public struct UnregisterBrokerRequest: RequestMessage {
         self.brokerID = brokerID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         brokerID = try reader.int32("brokerID")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(brokerID)
         try writer.taggedFields(unknownTaggedFields)
@@ -70,6 +72,7 @@ public struct UnregisterBrokerResponse: ResponseMessage {
         self.errorMessage = errorMessage
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -78,6 +81,7 @@ public struct UnregisterBrokerResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)

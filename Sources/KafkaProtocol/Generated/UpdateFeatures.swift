@@ -36,6 +36,7 @@ public struct UpdateFeaturesRequest: RequestMessage {
         self.validateOnly = validateOnly
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -45,6 +46,7 @@ public struct UpdateFeaturesRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(timeoutMilliseconds)
@@ -55,6 +57,15 @@ public struct UpdateFeaturesRequest: RequestMessage {
             throw writer.cannotCarry("validateOnly")
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
+        if left.featureUpdates != right.featureUpdates { return false }
+        if left.validateOnly != right.validateOnly { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `featureUpdates` holds.
@@ -88,6 +99,7 @@ public struct UpdateFeaturesRequest: RequestMessage {
             self.upgradeType = upgradeType
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -98,6 +110,7 @@ public struct UpdateFeaturesRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(feature, "feature")
@@ -154,6 +167,7 @@ public struct UpdateFeaturesResponse: ResponseMessage {
         self.results = results
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -164,6 +178,7 @@ public struct UpdateFeaturesResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
@@ -171,6 +186,16 @@ public struct UpdateFeaturesResponse: ResponseMessage {
         try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
         if version <= 1 { try writer.structures(results, "results") }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
+        if left.errorCode != right.errorCode { return false }
+        if left.errorMessage != right.errorMessage { return false }
+        if left.results != right.results { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `results` holds.
@@ -199,6 +224,7 @@ public struct UpdateFeaturesResponse: ResponseMessage {
             self.errorMessage = errorMessage
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             feature = try reader.string("feature")
@@ -207,6 +233,7 @@ public struct UpdateFeaturesResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(feature, "feature")
             writer.int16(errorCode.rawValue)

@@ -52,6 +52,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
         self.kRaftVersionFeature = kRaftVersionFeature
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         clusterID = try reader.optionalString("clusterID", mayBeNull: true)
@@ -63,6 +64,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalString(clusterID, "clusterID", mayBeNull: true)
         writer.int32(currentLeaderEpoch.rawValue)
@@ -71,6 +73,18 @@ public struct UpdateRaftVoterRequest: RequestMessage {
         try writer.structures(listeners, "listeners")
         try kRaftVersionFeature.encode(to: &writer)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.clusterID != right.clusterID { return false }
+        if left.currentLeaderEpoch != right.currentLeaderEpoch { return false }
+        if left.voterID != right.voterID { return false }
+        if left.voterDirectoryID != right.voterDirectoryID { return false }
+        if left.listeners != right.listeners { return false }
+        if left.kRaftVersionFeature != right.kRaftVersionFeature { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `listeners` holds.
@@ -99,6 +113,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -107,6 +122,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -136,6 +152,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
             self.maxSupportedVersion = maxSupportedVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             minSupportedVersion = try reader.int16("minSupportedVersion")
@@ -143,6 +160,7 @@ public struct UpdateRaftVoterRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int16(minSupportedVersion)
             writer.int16(maxSupportedVersion)
@@ -183,6 +201,7 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
         self.currentLeader = currentLeader
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
@@ -198,6 +217,7 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
@@ -241,6 +261,7 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
             self.port = port
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             leaderID = try reader.int32("leaderID")
@@ -250,6 +271,7 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(leaderID)
             writer.int32(leaderEpoch.rawValue)

@@ -27,6 +27,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
         self.markers = markers
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         markers = try reader.structures("markers")
@@ -34,12 +35,20 @@ public struct WriteTxnMarkersRequest: RequestMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(markers, "markers")
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.markers != right.markers { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `markers` holds.
@@ -83,6 +92,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
             self.transactionVersion = transactionVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -96,6 +106,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             writer.int64(producerID.rawValue)
@@ -108,6 +119,18 @@ public struct WriteTxnMarkersRequest: RequestMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.producerID != right.producerID { return false }
+            if left.producerEpoch != right.producerEpoch { return false }
+            if left.transactionResult != right.transactionResult { return false }
+            if left.topics != right.topics { return false }
+            if left.coordinatorEpoch != right.coordinatorEpoch { return false }
+            if left.transactionVersion != right.transactionVersion { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -132,6 +155,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
             self.partitionIndexes = partitionIndexes
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -140,6 +164,7 @@ public struct WriteTxnMarkersRequest: RequestMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.scalars(partitionIndexes, "partitionIndexes")
@@ -173,6 +198,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
         self.markers = markers
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         markers = try reader.structures("markers")
@@ -180,12 +206,20 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(markers, "markers")
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.markers != right.markers { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `markers` holds.
@@ -209,6 +243,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             self.topics = topics
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             producerID = ProducerID(try reader.int64("producerID"))
@@ -217,6 +252,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(producerID.rawValue)
             try writer.structures(topics, "topics")
@@ -224,6 +260,14 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.producerID != right.producerID { return false }
+            if left.topics != right.topics { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -248,6 +292,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -256,6 +301,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.structures(partitions, "partitions")
@@ -263,6 +309,14 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.name != right.name { return false }
+            if left.partitions != right.partitions { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -287,6 +341,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             self.errorCode = errorCode
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
@@ -295,6 +350,7 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(errorCode.rawValue)

@@ -25,15 +25,24 @@ public struct ConsumerProtocolAssignment: Message {
         self.userData = userData
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         assignedPartitions = try reader.structures("assignedPartitions")
         userData = try reader.optionalBytes("userData", mayBeNull: true)
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(assignedPartitions, "assignedPartitions")
         try writer.optionalBytes(userData, "userData", mayBeNull: true)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.assignedPartitions != right.assignedPartitions { return false }
+        if left.userData != right.userData { return false }
+        return true
     }
 
     /// What `assignedPartitions` holds.
@@ -54,12 +63,14 @@ public struct ConsumerProtocolAssignment: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topic = try reader.string("topic")
             partitions = try reader.scalars("partitions")
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topic, "topic")
             try writer.scalars(partitions, "partitions")

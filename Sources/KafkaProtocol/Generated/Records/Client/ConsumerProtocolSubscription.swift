@@ -40,6 +40,7 @@ public struct ConsumerProtocolSubscription: Message {
         self.rackID = rackID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -50,6 +51,7 @@ public struct ConsumerProtocolSubscription: Message {
         if version == 3 { rackID = try reader.optionalString("rackID", mayBeNull: true) }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.scalars(topics, "topics")
@@ -57,6 +59,16 @@ public struct ConsumerProtocolSubscription: Message {
         if version >= 1 { try writer.structures(ownedPartitions, "ownedPartitions") }
         if version >= 2 { writer.int32(generationID) }
         if version == 3 { try writer.optionalString(rackID, "rackID", mayBeNull: true) }
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topics != right.topics { return false }
+        if left.userData != right.userData { return false }
+        if left.ownedPartitions != right.ownedPartitions { return false }
+        if left.generationID != right.generationID { return false }
+        if left.rackID != right.rackID { return false }
+        return true
     }
 
     /// What `ownedPartitions` holds.
@@ -77,12 +89,14 @@ public struct ConsumerProtocolSubscription: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topic = try reader.string("topic")
             partitions = try reader.scalars("partitions")
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topic, "topic")
             try writer.scalars(partitions, "partitions")

@@ -33,6 +33,7 @@ public struct DefaultPrincipalData: Message {
         self.tokenAuthenticated = tokenAuthenticated
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         type = try reader.string("type")
@@ -41,6 +42,7 @@ public struct DefaultPrincipalData: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(type, "type")
         try writer.string(name, "name")

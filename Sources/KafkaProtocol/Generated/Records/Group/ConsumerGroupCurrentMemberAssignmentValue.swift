@@ -44,6 +44,7 @@ public struct ConsumerGroupCurrentMemberAssignmentValue: Message {
         self.partitionsPendingRevocation = partitionsPendingRevocation
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         memberEpoch = try reader.int32("memberEpoch")
@@ -54,6 +55,7 @@ public struct ConsumerGroupCurrentMemberAssignmentValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(memberEpoch)
         writer.int32(previousMemberEpoch)
@@ -61,6 +63,17 @@ public struct ConsumerGroupCurrentMemberAssignmentValue: Message {
         try writer.structures(assignedPartitions, "assignedPartitions")
         try writer.structures(partitionsPendingRevocation, "partitionsPendingRevocation")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.memberEpoch != right.memberEpoch { return false }
+        if left.previousMemberEpoch != right.previousMemberEpoch { return false }
+        if left.state != right.state { return false }
+        if left.assignedPartitions != right.assignedPartitions { return false }
+        if left.partitionsPendingRevocation != right.partitionsPendingRevocation { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What several fields hold.
@@ -84,6 +97,7 @@ public struct ConsumerGroupCurrentMemberAssignmentValue: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -91,6 +105,7 @@ public struct ConsumerGroupCurrentMemberAssignmentValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")

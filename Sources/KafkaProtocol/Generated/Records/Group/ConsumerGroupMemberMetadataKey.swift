@@ -25,12 +25,14 @@ public struct ConsumerGroupMemberMetadataKey: Message {
         self.memberID = memberID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
         memberID = try reader.string("memberID")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.string(memberID, "memberID")

@@ -63,6 +63,7 @@ public struct ConsumerGroupMemberMetadataValue: Message {
         self.classicMemberMetadata = classicMemberMetadata
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         instanceID = try reader.optionalString("instanceID", mayBeNull: true)
@@ -85,6 +86,7 @@ public struct ConsumerGroupMemberMetadataValue: Message {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalString(instanceID, "instanceID", mayBeNull: true)
         try writer.optionalString(rackID, "rackID", mayBeNull: true)
@@ -125,6 +127,7 @@ public struct ConsumerGroupMemberMetadataValue: Message {
             self.supportedProtocols = supportedProtocols
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             sessionTimeoutMilliseconds = try reader.int32("sessionTimeoutMilliseconds")
@@ -132,10 +135,19 @@ public struct ConsumerGroupMemberMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(sessionTimeoutMilliseconds)
             try writer.structures(supportedProtocols, "supportedProtocols")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.sessionTimeoutMilliseconds != right.sessionTimeoutMilliseconds { return false }
+            if left.supportedProtocols != right.supportedProtocols { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -160,6 +172,7 @@ public struct ConsumerGroupMemberMetadataValue: Message {
             self.metadata = metadata
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -167,6 +180,7 @@ public struct ConsumerGroupMemberMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.bytes(metadata, "metadata")

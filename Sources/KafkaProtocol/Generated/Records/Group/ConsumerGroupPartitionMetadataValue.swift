@@ -24,15 +24,24 @@ public struct ConsumerGroupPartitionMetadataValue: Message {
         self.topics = topics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topics = try reader.structures("topics")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(topics, "topics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topics != right.topics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topics` holds.
@@ -66,6 +75,7 @@ public struct ConsumerGroupPartitionMetadataValue: Message {
             self.partitionMetadata = partitionMetadata
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -75,12 +85,23 @@ public struct ConsumerGroupPartitionMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.string(topicName, "topicName")
             writer.int32(numPartitions)
             try writer.structures(partitionMetadata, "partitionMetadata")
             try writer.taggedFields(unknownTaggedFields)
+        }
+
+        @_optimize(none)
+        public static func == (left: Self, right: Self) -> Bool {
+            if left.topicID != right.topicID { return false }
+            if left.topicName != right.topicName { return false }
+            if left.numPartitions != right.numPartitions { return false }
+            if left.partitionMetadata != right.partitionMetadata { return false }
+            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+            return true
         }
     }
 
@@ -105,6 +126,7 @@ public struct ConsumerGroupPartitionMetadataValue: Message {
             self.racks = racks
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             partition = try reader.int32("partition")
@@ -112,6 +134,7 @@ public struct ConsumerGroupPartitionMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partition)
             try writer.scalars(racks, "racks")

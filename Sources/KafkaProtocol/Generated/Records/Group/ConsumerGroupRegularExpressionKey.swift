@@ -25,12 +25,14 @@ public struct ConsumerGroupRegularExpressionKey: Message {
         self.regularExpression = regularExpression
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
         regularExpression = try reader.string("regularExpression")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         try writer.string(regularExpression, "regularExpression")

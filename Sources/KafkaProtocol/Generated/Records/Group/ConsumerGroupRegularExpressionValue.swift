@@ -33,6 +33,7 @@ public struct ConsumerGroupRegularExpressionValue: Message {
         self.timestamp = timestamp
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topics = try reader.scalars("topics")
@@ -41,6 +42,7 @@ public struct ConsumerGroupRegularExpressionValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.scalars(topics, "topics")
         writer.int64(version)

@@ -20,11 +20,13 @@ public struct GroupMetadataKey: Message {
         self.group = group
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         group = try reader.string("group")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(group, "group")
     }

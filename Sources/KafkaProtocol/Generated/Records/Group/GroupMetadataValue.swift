@@ -48,6 +48,7 @@ public struct GroupMetadataValue: Message {
         self.members = members
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -61,6 +62,7 @@ public struct GroupMetadataValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         try writer.string(protocolType, "protocolType")
@@ -73,6 +75,18 @@ public struct GroupMetadataValue: Message {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.protocolType != right.protocolType { return false }
+        if left.generation != right.generation { return false }
+        if left.`protocol` != right.`protocol` { return false }
+        if left.leader != right.leader { return false }
+        if left.currentStateTimestamp != right.currentStateTimestamp { return false }
+        if left.members != right.members { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `members` holds.
@@ -126,6 +140,7 @@ public struct GroupMetadataValue: Message {
             self.assignment = assignment
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             let version = reader.version
@@ -143,6 +158,7 @@ public struct GroupMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             let version = writer.version
             try writer.string(memberID, "memberID")

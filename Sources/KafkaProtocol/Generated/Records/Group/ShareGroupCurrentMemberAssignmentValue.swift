@@ -39,6 +39,7 @@ public struct ShareGroupCurrentMemberAssignmentValue: Message {
         self.assignedPartitions = assignedPartitions
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         memberEpoch = try reader.int32("memberEpoch")
@@ -48,12 +49,23 @@ public struct ShareGroupCurrentMemberAssignmentValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(memberEpoch)
         writer.int32(previousMemberEpoch)
         writer.int8(state)
         try writer.structures(assignedPartitions, "assignedPartitions")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.memberEpoch != right.memberEpoch { return false }
+        if left.previousMemberEpoch != right.previousMemberEpoch { return false }
+        if left.state != right.state { return false }
+        if left.assignedPartitions != right.assignedPartitions { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `assignedPartitions` holds.
@@ -77,6 +89,7 @@ public struct ShareGroupCurrentMemberAssignmentValue: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -84,6 +97,7 @@ public struct ShareGroupCurrentMemberAssignmentValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")

@@ -38,6 +38,7 @@ public struct ShareGroupMemberMetadataValue: Message {
         self.subscribedTopicNames = subscribedTopicNames
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         rackID = try reader.optionalString("rackID", mayBeNull: true)
@@ -47,6 +48,7 @@ public struct ShareGroupMemberMetadataValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.optionalString(rackID, "rackID", mayBeNull: true)
         try writer.string(clientID, "clientID")

@@ -23,12 +23,14 @@ public struct ShareGroupMetadataValue: Message {
         self.epoch = epoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         epoch = try reader.int32("epoch")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(epoch)
         try writer.taggedFields(unknownTaggedFields)

@@ -29,6 +29,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
         self.deletingTopics = deletingTopics
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         initializedTopics = try reader.structures("initializedTopics")
@@ -36,10 +37,19 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(initializedTopics, "initializedTopics")
         try writer.structures(deletingTopics, "deletingTopics")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.initializedTopics != right.initializedTopics { return false }
+        if left.deletingTopics != right.deletingTopics { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `initializedTopics` holds.
@@ -68,6 +78,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -76,6 +87,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.string(topicName, "topicName")
@@ -105,6 +117,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
             self.topicName = topicName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -112,6 +125,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.string(topicName, "topicName")

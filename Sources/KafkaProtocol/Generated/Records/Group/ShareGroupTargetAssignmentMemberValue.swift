@@ -24,15 +24,24 @@ public struct ShareGroupTargetAssignmentMemberValue: Message {
         self.topicPartitions = topicPartitions
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topicPartitions = try reader.structures("topicPartitions")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(topicPartitions, "topicPartitions")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.topicPartitions != right.topicPartitions { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `topicPartitions` holds.
@@ -56,6 +65,7 @@ public struct ShareGroupTargetAssignmentMemberValue: Message {
             self.partitions = partitions
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
@@ -63,6 +73,7 @@ public struct ShareGroupTargetAssignmentMemberValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             try writer.scalars(partitions, "partitions")

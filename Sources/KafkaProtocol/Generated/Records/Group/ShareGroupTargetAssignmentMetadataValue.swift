@@ -23,12 +23,14 @@ public struct ShareGroupTargetAssignmentMetadataValue: Message {
         self.assignmentEpoch = assignmentEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         assignmentEpoch = try reader.int32("assignmentEpoch")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(assignmentEpoch)
         try writer.taggedFields(unknownTaggedFields)

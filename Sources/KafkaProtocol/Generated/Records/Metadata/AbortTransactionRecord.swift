@@ -24,6 +24,7 @@ public struct AbortTransactionRecord: KeyedRecord {
         self.reason = reason
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         var tags = try reader.beginTaggedFields()
@@ -37,6 +38,7 @@ public struct AbortTransactionRecord: KeyedRecord {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         var tags = writer.beginTaggedFields(unknownTaggedFields)
         if reason != nil {

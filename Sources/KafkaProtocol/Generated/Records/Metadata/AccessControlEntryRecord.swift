@@ -60,6 +60,7 @@ public struct AccessControlEntryRecord: KeyedRecord {
         self.permissionType = permissionType
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         id = try reader.uuid("id")
@@ -73,6 +74,7 @@ public struct AccessControlEntryRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uuid(id)
         writer.int8(resourceType)

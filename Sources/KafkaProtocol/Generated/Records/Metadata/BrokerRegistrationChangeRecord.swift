@@ -50,6 +50,7 @@ public struct BrokerRegistrationChangeRecord: KeyedRecord {
         self.cordonedLogDirs = cordonedLogDirs
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -72,6 +73,7 @@ public struct BrokerRegistrationChangeRecord: KeyedRecord {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(brokerID)

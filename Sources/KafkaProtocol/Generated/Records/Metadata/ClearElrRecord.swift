@@ -24,12 +24,14 @@ public struct ClearEligibleLeaderReplicasRecord: KeyedRecord {
         self.topicName = topicName
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topicName = try reader.string("topicName")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(topicName, "topicName")
         try writer.taggedFields(unknownTaggedFields)

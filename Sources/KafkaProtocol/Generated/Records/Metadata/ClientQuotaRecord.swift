@@ -39,6 +39,7 @@ public struct ClientQuotaRecord: KeyedRecord {
         self.remove = remove
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         entity = try reader.structures("entity")
@@ -48,12 +49,23 @@ public struct ClientQuotaRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.structures(entity, "entity")
         try writer.string(key, "key")
         writer.float64(value)
         writer.bool(remove)
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.entity != right.entity { return false }
+        if left.key != right.key { return false }
+        if left.value != right.value { return false }
+        if left.remove != right.remove { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `entity` holds.
@@ -77,6 +89,7 @@ public struct ClientQuotaRecord: KeyedRecord {
             self.entityName = entityName
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             entityType = try reader.string("entityType")
@@ -84,6 +97,7 @@ public struct ClientQuotaRecord: KeyedRecord {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(entityType, "entityType")
             try writer.optionalString(entityName, "entityName", mayBeNull: true)

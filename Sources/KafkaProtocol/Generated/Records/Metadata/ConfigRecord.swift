@@ -39,6 +39,7 @@ public struct ConfigRecord: KeyedRecord {
         self.value = value
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         resourceType = try reader.int8("resourceType")
@@ -48,6 +49,7 @@ public struct ConfigRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int8(resourceType)
         try writer.string(resourceName, "resourceName")

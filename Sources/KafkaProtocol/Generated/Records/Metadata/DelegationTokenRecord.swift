@@ -54,6 +54,7 @@ public struct DelegationTokenRecord: KeyedRecord {
         self.tokenID = tokenID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         owner = try reader.string("owner")
@@ -66,6 +67,7 @@ public struct DelegationTokenRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(owner, "owner")
         try writer.string(requester, "requester")

@@ -29,6 +29,7 @@ public struct FeatureLevelRecord: KeyedRecord {
         self.featureLevel = featureLevel
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         name = try reader.string("name")
@@ -36,6 +37,7 @@ public struct FeatureLevelRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(name, "name")
         writer.int16(featureLevel)

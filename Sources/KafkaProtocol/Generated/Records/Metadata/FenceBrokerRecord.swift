@@ -29,6 +29,7 @@ public struct FenceBrokerRecord: KeyedRecord {
         self.epoch = epoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         id = try reader.int32("id")
@@ -36,6 +37,7 @@ public struct FenceBrokerRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(id)
         writer.int64(epoch)

@@ -17,11 +17,13 @@ public struct NoOpRecord: KeyedRecord {
 
     public init() {}
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.taggedFields(unknownTaggedFields)
     }

@@ -35,6 +35,7 @@ public struct ProducerIDsRecord: KeyedRecord {
         self.nextProducerID = nextProducerID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         brokerID = try reader.int32("brokerID")
@@ -43,6 +44,7 @@ public struct ProducerIDsRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(brokerID)
         writer.int64(brokerEpoch)

@@ -75,6 +75,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
         self.cordonedLogDirs = cordonedLogDirs
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -100,6 +101,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(brokerID)
@@ -139,6 +141,23 @@ public struct RegisterBrokerRecord: KeyedRecord {
         try writer.endTaggedFields(&tags)
     }
 
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.brokerID != right.brokerID { return false }
+        if left.isMigratingZkBroker != right.isMigratingZkBroker { return false }
+        if left.incarnationID != right.incarnationID { return false }
+        if left.brokerEpoch != right.brokerEpoch { return false }
+        if left.endPoints != right.endPoints { return false }
+        if left.features != right.features { return false }
+        if left.rack != right.rack { return false }
+        if left.fenced != right.fenced { return false }
+        if left.inControlledShutdown != right.inControlledShutdown { return false }
+        if left.logDirs != right.logDirs { return false }
+        if left.cordonedLogDirs != right.cordonedLogDirs { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
+    }
+
     /// What `endPoints` holds.
     public struct BrokerEndpoint: WireStructure {
         public static let minimumByteCount = 7
@@ -170,6 +189,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
             self.securityProtocol = securityProtocol
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -179,6 +199,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -214,6 +235,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
             self.maxSupportedVersion = maxSupportedVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -222,6 +244,7 @@ public struct RegisterBrokerRecord: KeyedRecord {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(minSupportedVersion)

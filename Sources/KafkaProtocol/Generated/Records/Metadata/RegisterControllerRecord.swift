@@ -45,6 +45,7 @@ public struct RegisterControllerRecord: KeyedRecord {
         self.features = features
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         controllerID = try reader.int32("controllerID")
@@ -55,6 +56,7 @@ public struct RegisterControllerRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(controllerID)
         writer.uuid(incarnationID)
@@ -62,6 +64,17 @@ public struct RegisterControllerRecord: KeyedRecord {
         try writer.structures(endPoints, "endPoints")
         try writer.structures(features, "features")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.controllerID != right.controllerID { return false }
+        if left.incarnationID != right.incarnationID { return false }
+        if left.zkMigrationReady != right.zkMigrationReady { return false }
+        if left.endPoints != right.endPoints { return false }
+        if left.features != right.features { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `endPoints` holds.
@@ -95,6 +108,7 @@ public struct RegisterControllerRecord: KeyedRecord {
             self.securityProtocol = securityProtocol
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -104,6 +118,7 @@ public struct RegisterControllerRecord: KeyedRecord {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             try writer.string(host, "host")
@@ -139,6 +154,7 @@ public struct RegisterControllerRecord: KeyedRecord {
             self.maxSupportedVersion = maxSupportedVersion
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             name = try reader.string("name")
@@ -147,6 +163,7 @@ public struct RegisterControllerRecord: KeyedRecord {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(name, "name")
             writer.int16(minSupportedVersion)

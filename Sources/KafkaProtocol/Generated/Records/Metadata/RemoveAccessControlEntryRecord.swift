@@ -25,12 +25,14 @@ public struct RemoveAccessControlEntryRecord: KeyedRecord {
         self.id = id
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         id = try reader.uuid("id")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uuid(id)
         try writer.taggedFields(unknownTaggedFields)

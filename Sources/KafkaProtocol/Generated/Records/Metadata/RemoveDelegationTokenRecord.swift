@@ -24,12 +24,14 @@ public struct RemoveDelegationTokenRecord: KeyedRecord {
         self.tokenID = tokenID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         tokenID = try reader.string("tokenID")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(tokenID, "tokenID")
         try writer.taggedFields(unknownTaggedFields)

@@ -25,12 +25,14 @@ public struct RemoveTopicRecord: KeyedRecord {
         self.topicID = topicID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         topicID = TopicID(try reader.uuid("topicID"))
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uuid(topicID.rawValue)
         try writer.taggedFields(unknownTaggedFields)

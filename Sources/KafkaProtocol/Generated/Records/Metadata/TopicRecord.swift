@@ -30,6 +30,7 @@ public struct TopicRecord: KeyedRecord {
         self.topicID = topicID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         name = try reader.string("name")
@@ -37,6 +38,7 @@ public struct TopicRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(name, "name")
         writer.uuid(topicID.rawValue)

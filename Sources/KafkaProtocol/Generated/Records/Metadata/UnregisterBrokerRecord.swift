@@ -29,6 +29,7 @@ public struct UnregisterBrokerRecord: KeyedRecord {
         self.brokerEpoch = brokerEpoch
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         brokerID = try reader.int32("brokerID")
@@ -36,6 +37,7 @@ public struct UnregisterBrokerRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(brokerID)
         writer.int64(brokerEpoch)

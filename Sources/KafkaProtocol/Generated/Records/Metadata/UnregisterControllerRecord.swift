@@ -24,12 +24,14 @@ public struct UnregisterControllerRecord: KeyedRecord {
         self.controllerID = controllerID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         controllerID = try reader.int32("controllerID")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(controllerID)
         try writer.taggedFields(unknownTaggedFields)

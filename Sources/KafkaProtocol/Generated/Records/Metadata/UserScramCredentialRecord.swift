@@ -49,6 +49,7 @@ public struct UserScramCredentialRecord: KeyedRecord {
         self.iterations = iterations
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         name = try reader.string("name")
@@ -60,6 +61,7 @@ public struct UserScramCredentialRecord: KeyedRecord {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(name, "name")
         writer.int8(mechanism)

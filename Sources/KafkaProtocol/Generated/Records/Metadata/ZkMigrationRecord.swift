@@ -24,12 +24,14 @@ public struct ZkMigrationRecord: KeyedRecord {
         self.zkMigrationState = zkMigrationState
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         zkMigrationState = try reader.int8("zkMigrationState")
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int8(zkMigrationState)
         try writer.taggedFields(unknownTaggedFields)

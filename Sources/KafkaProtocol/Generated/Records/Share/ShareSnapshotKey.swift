@@ -31,6 +31,7 @@ public struct ShareSnapshotKey: Message {
         self.partition = partition
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         groupID = try reader.string("groupID")
@@ -38,6 +39,7 @@ public struct ShareSnapshotKey: Message {
         partition = try reader.int32("partition")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(groupID, "groupID")
         writer.uuid(topicID.rawValue)

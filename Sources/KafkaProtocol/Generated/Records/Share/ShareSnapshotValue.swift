@@ -44,6 +44,7 @@ public struct ShareSnapshotValue: Message {
         self.stateBatches = stateBatches
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         snapshotEpoch = try reader.uint16("snapshotEpoch")
@@ -54,6 +55,7 @@ public struct ShareSnapshotValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uint16(snapshotEpoch)
         writer.int32(stateEpoch)
@@ -61,6 +63,17 @@ public struct ShareSnapshotValue: Message {
         writer.int64(startOffset.rawValue)
         try writer.structures(stateBatches, "stateBatches")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.snapshotEpoch != right.snapshotEpoch { return false }
+        if left.stateEpoch != right.stateEpoch { return false }
+        if left.leaderEpoch != right.leaderEpoch { return false }
+        if left.startOffset != right.startOffset { return false }
+        if left.stateBatches != right.stateBatches { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `stateBatches` holds.
@@ -94,6 +107,7 @@ public struct ShareSnapshotValue: Message {
             self.deliveryCount = deliveryCount
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             firstOffset = Offset(try reader.int64("firstOffset"))
@@ -103,6 +117,7 @@ public struct ShareSnapshotValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(firstOffset.rawValue)
             writer.int64(lastOffset.rawValue)

@@ -39,6 +39,7 @@ public struct ShareUpdateValue: Message {
         self.stateBatches = stateBatches
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         snapshotEpoch = try reader.uint16("snapshotEpoch")
@@ -48,12 +49,23 @@ public struct ShareUpdateValue: Message {
         unknownTaggedFields = try reader.taggedFields()
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.uint16(snapshotEpoch)
         writer.int32(leaderEpoch.rawValue)
         writer.int64(startOffset.rawValue)
         try writer.structures(stateBatches, "stateBatches")
         try writer.taggedFields(unknownTaggedFields)
+    }
+
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.snapshotEpoch != right.snapshotEpoch { return false }
+        if left.leaderEpoch != right.leaderEpoch { return false }
+        if left.startOffset != right.startOffset { return false }
+        if left.stateBatches != right.stateBatches { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
     }
 
     /// What `stateBatches` holds.
@@ -87,6 +99,7 @@ public struct ShareUpdateValue: Message {
             self.deliveryCount = deliveryCount
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             firstOffset = Offset(try reader.int64("firstOffset"))
@@ -96,6 +109,7 @@ public struct ShareUpdateValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int64(firstOffset.rawValue)
             writer.int64(lastOffset.rawValue)

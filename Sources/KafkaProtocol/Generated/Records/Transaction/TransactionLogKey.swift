@@ -20,11 +20,13 @@ public struct TransactionLogKey: Message {
         self.transactionalID = transactionalID
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         transactionalID = try reader.string("transactionalID")
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         try writer.string(transactionalID, "transactionalID")
     }

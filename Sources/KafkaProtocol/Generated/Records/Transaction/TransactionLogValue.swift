@@ -69,6 +69,7 @@ public struct TransactionLogValue: Message {
         self.clientTransactionVersion = clientTransactionVersion
     }
 
+    @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         let version = reader.version
@@ -96,6 +97,7 @@ public struct TransactionLogValue: Message {
         }
     }
 
+    @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int64(producerID.rawValue)
@@ -136,6 +138,26 @@ public struct TransactionLogValue: Message {
         try writer.endTaggedFields(&tags)
     }
 
+    @_optimize(none)
+    public static func == (left: Self, right: Self) -> Bool {
+        if left.producerID != right.producerID { return false }
+        if left.previousProducerID != right.previousProducerID { return false }
+        if left.nextProducerID != right.nextProducerID { return false }
+        if left.producerEpoch != right.producerEpoch { return false }
+        if left.transactionTimeoutMilliseconds != right.transactionTimeoutMilliseconds { return false }
+        if left.transactionStatus != right.transactionStatus { return false }
+        if left.transactionPartitions != right.transactionPartitions { return false }
+        if left.transactionLastUpdateTimestampMilliseconds != right.transactionLastUpdateTimestampMilliseconds {
+            return false
+        }
+        if left.transactionStartTimestampMilliseconds != right.transactionStartTimestampMilliseconds {
+            return false
+        }
+        if left.clientTransactionVersion != right.clientTransactionVersion { return false }
+        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        return true
+    }
+
     /// What `transactionPartitions` holds.
     public struct PartitionsSchema: WireStructure {
         public static let minimumByteCount = 3
@@ -157,6 +179,7 @@ public struct TransactionLogValue: Message {
             self.partitionIDs = partitionIDs
         }
 
+        @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
             topic = try reader.string("topic")
@@ -165,6 +188,7 @@ public struct TransactionLogValue: Message {
             unknownTaggedFields = try reader.taggedFields()
         }
 
+        @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             try writer.string(topic, "topic")
             try writer.scalars(partitionIDs, "partitionIDs")
