@@ -37,13 +37,21 @@ uint64_t dmq_nanoseconds(void) {
 }
 
 int dmq_touch_memory(size_t byteCount) {
+    enum { pageByteCount = 4096, reportedByteCount = 2 << 20 };
     if (byteCount == 0) return 0;
     char *memory = mmap(NULL, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) return -1;
     // Page by page, as the page cache will take them.
     madvise(memory, byteCount, MADV_NOHUGEPAGE);
-    for (size_t at = 0; at < byteCount; at += 4096) memory[at] = 1;
-    return munmap(memory, byteCount);
+    for (size_t at = 0; at < byteCount; at += pageByteCount) memory[at] = 1;
+    // The kernel returns free blocks of 2 MiB to the host after two seconds (free page reporting), so longer
+    // runs would pay for them again. One page of each block stays in use until the process ends.
+    for (size_t at = pageByteCount; at < byteCount; at += reportedByteCount) {
+        size_t count = reportedByteCount - pageByteCount;
+        if (count > byteCount - at) count = byteCount - at;
+        if (madvise(memory + at, count, MADV_DONTNEED) != 0) return -1;
+    }
+    return 0;
 }
 
 uint64_t dmq_available_memory(void) {

@@ -1,5 +1,4 @@
 import Base
-import CBaseline
 
 /// Large batches, as fast as they are acknowledged.
 final class ReplicatedProduceBenchmark: ReplicationBenchmark, Benchmark {
@@ -35,12 +34,6 @@ final class ReplicatedProduceBenchmark: ReplicationBenchmark, Benchmark {
 
     /// One run, on nodes of its own.
     private func measure(nodeCount: Int) throws -> Sample {
-        // The page cache of three nodes takes three times as much memory, part of which the host of a virtual
-        // machine has taken back since the last run.
-        let byteCount = UInt64(options.totalByteCount * Self.nodeCount * 5 / 4)
-        guard dmq_touch_memory(Int(min(byteCount, dmq_available_memory() / 2))) == 0 else {
-            throw BenchmarkError.baselineFailed("no memory to touch")
-        }
         let load = try ClusterLoad(
             nodeCount: nodeCount, connectionCount: Self.nodeCount, options, directory,
             recordsPerBatch: options.recordsPerBatch)
