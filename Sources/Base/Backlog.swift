@@ -34,9 +34,9 @@ public struct Backlog<Element> {
 
     /// Adds the newest element.
     @inlinable
-    public mutating func append(_ element: Element) {
+    public mutating func append(_ element: consuming Element) {
         if count == room.count { grow() }
-        room[(head + count) & (room.count - 1)] = element
+        room[(head &+ count) & (room.count &- 1)] = element
         storedCount += 1
     }
 
@@ -44,8 +44,7 @@ public struct Backlog<Element> {
     @inlinable
     public mutating func removeFirst() -> Element? {
         if count == 0 { return nil }
-        let element = room[head]
-        room[head] = nil
+        let element = room[head].take()
         head = (head + 1) & (room.count - 1)
         storedCount -= 1
         return element

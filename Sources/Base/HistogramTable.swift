@@ -23,8 +23,10 @@ public struct HistogramTable: Sendable {
         var bucket = 0
         while bucket < bounds.count && value > bounds[bucket] { bucket += 1 }
         let start = row * cellsPerRow
-        cells[start + bucket] &+= 1
-        cells[start + bounds.count + 1] &+= value
+        let sum = start &+ bounds.count &+ 1
+        var cells = cells.mutableSpan
+        cells[start &+ bucket] &+= 1
+        cells[sum] &+= value
     }
 
     /// Adds all that a table with the same rows and buckets has counted.

@@ -391,8 +391,16 @@ public struct MessageReader: ~Escapable {
 
     /// All tagged fields of a structure that has none of its own.
     mutating func taggedFields() throws(ProtocolError) -> [UnknownTaggedField] {
+        if next < bytes.byteCount, bytes.unsafeLoad(fromByteOffset: next, as: UInt8.self) == 0 {
+            next += 1
+            return []
+        }
+        return try unknownTaggedFields()
+    }
+
+    @inline(never)
+    private mutating func unknownTaggedFields() throws(ProtocolError) -> [UnknownTaggedField] {
         var tags = try beginTaggedFields()
-        if tags.left == 0 { return [] }
         var result: [UnknownTaggedField] = []
         while try nextTag(&tags) != nil {
             result.append(try unknownTaggedField(tags))

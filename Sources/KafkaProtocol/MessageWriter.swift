@@ -33,7 +33,7 @@ public struct MessageWriter: Sendable {
     public private(set) var isFlexible = false
 
     /// - Parameter capacity: bytes to make room for at once.
-    public init(capacity: Int = 0) { storage = [UInt8](repeating: 0, count: capacity) }
+    public init(capacity: Int = 0) { storage = capacity == 0 ? [] : [UInt8](repeating: 0, count: capacity) }
 
     /// The writer's own bytes, without the spliced ones.
     public var span: RawSpan {
@@ -50,7 +50,7 @@ public struct MessageWriter: Sendable {
     /// Forgets what was written and keeps the room.
     public mutating func removeAll() {
         end = 0
-        splices.removeAll(keepingCapacity: true)
+        splices.clearForReuse()
         splicedByteCount = 0
     }
 

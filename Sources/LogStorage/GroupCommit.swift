@@ -201,7 +201,7 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     private func forgetPending() {
-        pending.removeAll(keepingCapacity: true)
+        pending.clearForReuse()
         pendingByteCount = 0
     }
 

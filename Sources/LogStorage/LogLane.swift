@@ -84,7 +84,7 @@ public final class LogLane {
             index += 1
         }
         if heldCount == 0 {
-            dirtyLogs.removeAll(keepingCapacity: true)
+            dirtyLogs.clearForReuse()
         } else {
             dirtyLogs.removeLast(dirtyLogs.count - heldCount)
         }

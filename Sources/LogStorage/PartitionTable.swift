@@ -38,6 +38,18 @@ public struct PartitionTable<Value>: Sequence {
         }
     }
 
+    /// As the subscript, without hashing the name of the topic if the entry is where it was found last.
+    /// - Parameter hint: any number; afterwards the place of the entry, if there is one.
+    @inlinable public func value(of partition: TopicPartition, hint: inout Int) -> Value? {
+        if !entries.indices.contains(hint) || entries[hint].key.partition != partition.partition
+            || entries[hint].key.topic != partition.topic
+        {
+            guard let place = places[partition] else { return nil }
+            hint = place
+        }
+        return entries[hint].value
+    }
+
     /// The last entry takes the place of the one that goes.
     @inlinable @discardableResult
     public mutating func removeValue(forKey partition: TopicPartition) -> Value? {

@@ -79,6 +79,7 @@ public struct RecordCursor: ~Escapable {
         }
     }
 
+    @inline(__always)
     func timestamp(_ fields: RecordFields) -> Timestamp {
         appendTime ?? Timestamp(baseTimestamp &+ fields.timestampDelta)
     }

@@ -40,27 +40,30 @@ struct RecordFields {
         var position = start
         let length = try VariableLength.int32(bytes, &position, bytes.byteCount)
         if length < 0 { throw .negativeLength(length) }
-        if bytes.byteCount - position < Int(length) { throw .truncated }
-        end = position + Int(length)
+        // Positions lie within the bytes, and lengths are compared before they are added: nothing overflows.
+        if bytes.byteCount &- position < Int(length) { throw .truncated }
+        end = position &+ Int(length)
         if position == end { throw .truncated }
         attributesPosition = position
         attributes = bytes.unsafeLoad(fromUncheckedByteOffset: position, as: UInt8.self)
-        position += 1
+        position &+= 1
         timestampDelta = try VariableLength.int64(bytes, &position, end)
         offsetDelta = try VariableLength.int32(bytes, &position, end)
         (keyStart, keyByteCount) = try Self.field(bytes, &position, end)
         (valueStart, valueByteCount) = try Self.field(bytes, &position, end)
         headerCount = try VariableLength.int32(bytes, &position, end)
         headersStart = position
-        // A header takes two bytes at least.
-        if headerCount < 0 || Int(headerCount) > (end - position) / 2 { throw .headerCount(headerCount) }
-        if headerCount > 0 { try Self.passHeaders(headerCount, bytes, &position, end) }
+        if headerCount != 0 { position = try Self.passHeaders(headerCount, bytes, from: position, end) }
         if position != end { throw .trailingBytes(end - position) }
     }
 
+    /// - Returns: the position behind them. Not `inout`, so that callers keep theirs in a register.
     private static func passHeaders(
-        _ count: Int32, _ bytes: RawSpan, _ position: inout Int, _ end: Int
-    ) throws(RecordDefect) {
+        _ count: Int32, _ bytes: RawSpan, from start: Int, _ end: Int
+    ) throws(RecordDefect) -> Int {
+        // A header takes two bytes at least.
+        if count < 0 || Int(count) > (end - start) / 2 { throw .headerCount(count) }
+        var position = start
         // Not a loop over a range, which allocates in debug builds: tests of allocations run in both.
         var remaining = count
         while remaining > 0 {
@@ -69,6 +72,7 @@ struct RecordFields {
             if keyByteCount < 0 { throw .negativeLength(Int32(keyByteCount)) }
             _ = try field(bytes, &position, end)
         }
+        return position
     }
 
     /// Reads a length and passes over that many bytes. Returns where they begin and how many; -1 for null.
@@ -81,9 +85,9 @@ struct RecordFields {
             if length < -1 { throw .negativeLength(length) }
             return (position, -1)
         }
-        if end - position < Int(length) { throw .truncated }
+        if end &- position < Int(length) { throw .truncated }
         let start = position
-        position += Int(length)
+        position &+= Int(length)
         return (start, Int(length))
     }
 }
@@ -95,7 +99,8 @@ enum VariableLength {
         if let short = short(bytes, &position, end) {
             return Int32(bitPattern: short >> 1) ^ -Int32(bitPattern: short & 1)
         }
-        let value = try unsigned(bytes, &position, end, byteCount: 5)
+        let (value, next) = try unsigned(bytes, from: position, end, byteCount: 5)
+        position = next
         if value > UInt64(UInt32.max) { throw .overlongNumber }
         let narrow = UInt32(truncatingIfNeeded: value)
         return Int32(bitPattern: narrow >> 1) ^ -Int32(bitPattern: narrow & 1)
@@ -106,7 +111,8 @@ enum VariableLength {
         if let short = short(bytes, &position, end) {
             return Int64(short >> 1) ^ -Int64(short & 1)
         }
-        let value = try unsigned(bytes, &position, end, byteCount: 10)
+        let (value, next) = try unsigned(bytes, from: position, end, byteCount: 10)
+        position = next
         return Int64(bitPattern: value >> 1) ^ -Int64(bitPattern: value & 1)
     }
 
@@ -116,30 +122,32 @@ enum VariableLength {
         guard position < end else { return nil }
         let first = UInt32(bytes.unsafeLoad(fromUncheckedByteOffset: position, as: UInt8.self))
         if first < 0x80 {
-            position += 1
+            position &+= 1
             return first
         }
-        guard end - position > 1 else { return nil }
-        let second = UInt32(bytes.unsafeLoad(fromUncheckedByteOffset: position + 1, as: UInt8.self))
+        guard end &- position > 1 else { return nil }
+        let second = UInt32(bytes.unsafeLoad(fromUncheckedByteOffset: position &+ 1, as: UInt8.self))
         if second >= 0x80 { return nil }
-        position += 2
+        position &+= 2
         return first & 0x7F | second << 7
     }
 
+    @inline(never)
     private static func unsigned(
-        _ bytes: RawSpan, _ position: inout Int, _ end: Int, byteCount: Int
-    ) throws(RecordDefect) -> UInt64 {
+        _ bytes: RawSpan, from start: Int, _ end: Int, byteCount: Int
+    ) throws(RecordDefect) -> (value: UInt64, end: Int) {
+        var position = start
         var value: UInt64 = 0
         var shift: UInt64 = 0
         let last = position + byteCount
         while position < last {
             if position >= end { throw .truncated }
             let byte = bytes.unsafeLoad(fromUncheckedByteOffset: position, as: UInt8.self)
-            position += 1
+            position &+= 1
             // The tenth byte has room for one bit only.
             if shift == 63 && byte > 1 { throw .overlongNumber }
             value |= UInt64(byte & 0x7F) << shift
-            if byte < 0x80 { return value }
+            if byte < 0x80 { return (value, position) }
             shift += 7
         }
         throw .overlongNumber

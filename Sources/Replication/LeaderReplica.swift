@@ -33,6 +33,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     var deletionWaiters = DeletionWaiters()
     /// Set when the partition is led elsewhere or deleted; nothing is done any more.
     private(set) var endReason: ReplicaError?
+    private lazy var observer = ObserverRelay(to: self)
 
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
@@ -44,7 +45,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         inSync = InSyncReplicas(assignment.inSyncReplicas, partitionEpoch: assignment.partitionEpoch)
         leaderEpochStartOffset = log.logEndOffset
         toldEndOffset = log.writtenEndOffset
-        log.observer = self
+        log.observer = observer
         do {
             try log.assignLeaderEpoch(assignment.leaderEpoch)
         } catch {
@@ -93,7 +94,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     func move(to log: PartitionLog) {
         self.log.observer = nil
         self.log = log
-        log.observer = self
+        log.observer = observer
         logAdvanced(log)
     }
 
@@ -215,7 +216,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         if log.writtenEndOffset != toldEndOffset {
             toldEndOffset = log.writtenEndOffset
-            FetchWaiters.wake(fetchWaiters.written.takeAll())
+            if !fetchWaiters.written.isEmpty { FetchWaiters.wake(fetchWaiters.written.takeAll()) }
         }
     }
 
@@ -227,7 +228,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             entry.waiter.appendFinished(part: entry.part, error: nil)
         }
         if !hasEnoughInSync { refuseAppends(upTo: endOffset) }
-        if log.highWatermark != before { FetchWaiters.wake(fetchWaiters.committed.takeAll()) }
+        if !fetchWaiters.committed.isEmpty && log.highWatermark != before {
+            FetchWaiters.wake(fetchWaiters.committed.takeAll())
+        }
     }
 
     /// Appends that all in-sync replicas have, but too few of them.
@@ -253,5 +256,19 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             produceWaiters.written.takeAll(above: offset)
             + produceWaiters.committed.takeAll(above: offset)
         for entry in lost { entry.waiter.appendFinished(part: entry.part, error: error) }
+    }
+}
+
+/// Observes a log for the replica that owns the relay. A log refers to its observer weakly, and the runtime
+/// counts all references to such an object in a side table, at three times the cost.
+private final class ObserverRelay: PartitionLogObserver {
+    private unowned let replica: LeaderReplica
+
+    init(to replica: LeaderReplica) { self.replica = replica }
+
+    func logAdvanced(_ log: PartitionLog) { replica.logAdvanced(log) }
+
+    func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
+        replica.logLostAppends(log, from: offset, because: error)
     }
 }

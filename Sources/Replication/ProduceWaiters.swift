@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// When a producer wants to hear of an append (Produce, field `acks`).
@@ -38,13 +39,11 @@ struct ProduceWaiters {
         let endOffset: Offset
     }
 
-    /// `entries[first...]` wait; those before have been taken.
-    private var entries: [Entry] = []
-    private var first = 0
+    private var entries = Backlog<Entry>()
     /// What `noteStored` was called with, and the entry that it goes on with.
     private var stored = (end: Offset(-1), next: 0)
 
-    var count: Int { entries.count - first }
+    var count: Int { entries.count }
 
     mutating func add(_ waiter: any ProduceWaiter, part: Int, until endOffset: Offset) {
         entries.append(Entry(waiter: waiter, part: part, endOffset: endOffset))
@@ -52,7 +51,7 @@ struct ProduceWaiters {
 
     /// Tells the waiters whose appends the leader has stored, each once.
     mutating func noteStored(upTo offset: Offset) {
-        var next = max(stored.next, first)
+        var next = stored.next
         while next < entries.count, entries[next].endOffset <= offset {
             let entry = entries[next]
             if entry.endOffset > stored.end { entry.waiter.appendStored(part: entry.part) }
@@ -63,39 +62,25 @@ struct ProduceWaiters {
 
     /// Takes the oldest entry out if it waits for `offset` or less.
     mutating func takeFirst(upTo offset: Offset) -> Entry? {
-        guard first < entries.count, entries[first].endOffset <= offset else { return nil }
-        let entry = entries[first]
-        first += 1
-        // Moved to the front once a doubling, so that each entry is moved a bounded number of times.
-        if first == entries.count {
-            entries.removeAll(keepingCapacity: true)
-            first = 0
-            stored.next = 0
-        } else if first >= Self.compactionCount, first * 2 >= entries.count {
-            entries.removeFirst(first)
-            stored.next = max(stored.next - first, 0)
-            first = 0
-        }
-        return entry
+        guard !entries.isEmpty, entries[0].endOffset <= offset else { return nil }
+        stored.next = max(stored.next - 1, 0)
+        return entries.removeFirst()
     }
 
     /// Takes out all that wait for more than `offset`.
-    mutating func takeAll(above offset: Offset) -> [Entry] {
-        let waiting = entries[first...]
-        let taken = waiting.filter { $0.endOffset > offset }
-        entries = waiting.filter { $0.endOffset <= offset }
-        first = 0
+    mutating func takeAll(above offset: Offset) -> [Entry] { takeAll { $0.endOffset > offset } }
+
+    /// Forgets a request that does not want to hear any more.
+    mutating func remove(_ waiter: any ProduceWaiter) { _ = takeAll { $0.waiter === waiter } }
+
+    private mutating func takeAll(where isTaken: (Entry) -> Bool) -> [Entry] {
+        var taken: [Entry] = []
+        var kept = Backlog<Entry>()
+        while let entry = entries.removeFirst() {
+            if isTaken(entry) { taken.append(entry) } else { kept.append(entry) }
+        }
+        entries = kept
         stored.next = 0
         return taken
     }
-
-    /// Forgets a request that does not want to hear any more.
-    mutating func remove(_ waiter: any ProduceWaiter) {
-        entries = entries[first...].filter { $0.waiter !== waiter }
-        first = 0
-        stored.next = 0
-    }
-
-    /// Fewer taken entries than this are not worth a move.
-    private static let compactionCount = 32
 }

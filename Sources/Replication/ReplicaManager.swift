@@ -11,6 +11,8 @@ public final class ReplicaManager {
     private let context: ReplicaContext
     private let newID: () -> UniqueID
     private var replicas = PartitionTable<State>()
+    /// Where requests found their replicas last, by the lowest byte of the partition's number.
+    private var hints = [Int](repeating: 0, count: Int(UInt8.max) + 1)
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
     private var lastTick: Duration?
@@ -278,13 +280,17 @@ public final class ReplicaManager {
 
     // MARK: Requests
 
+    private func requested(_ partition: TopicPartition) -> State? {
+        replicas.value(of: partition, hint: &hints[Int(UInt8(truncatingIfNeeded: partition.partition))])
+    }
+
     /// The replica that leads `partition` here.
     ///
     /// - Parameter leaderEpoch: that the request believes in; nil or -1 asks nothing.
     public func leader(
         of partition: TopicPartition, leaderEpoch: LeaderEpoch? = nil
     ) throws(ReplicaError) -> LeaderReplica {
-        switch replicas[partition] {
+        switch requested(partition) {
         case .leader(let leader):
             if let failure = leader.log.directory.failure {
                 throw .offline(partition, reason: "\(failure)")
@@ -313,7 +319,7 @@ public final class ReplicaManager {
 
     /// The replica of `partition` that follows another broker, or waits for a leader; nil without one.
     public func follower(of partition: TopicPartition) -> FollowerReplica? {
-        if case .follower(let follower) = replicas[partition] { follower } else { nil }
+        if case .follower(let follower) = requested(partition) { follower } else { nil }
     }
 
     // MARK: Effects
@@ -333,7 +339,7 @@ public final class ReplicaManager {
 
     /// When `takeEffects` may have something to hand out although nothing has happened: a fetch that failed
     /// is sent again then. Nil: never. `tick` looks for that too, but not as often.
-    public var nextEffectTime: Duration? { fetchers.compactMap(\.nextTime).min() }
+    public var nextEffectTime: Duration? { fetchers.lazy.compactMap(\.nextTime).min() }
 
     /// The controller has answered a proposal, or has not.
     public func finish(_ proposal: InSyncProposal, _ outcome: InSyncOutcome, now: Duration) {

@@ -223,7 +223,7 @@ extension Connection {
             number += 1
         }
         let outcome = socket.sendNow(lane.scratch, skip: outSkip, moreFollows: number < outQueue.count)
-        lane.scratch.removeAll(keepingCapacity: true)
+        lane.scratch.clearForReuse()
         return outcome
     }
 
@@ -264,7 +264,7 @@ extension Connection {
             return .failed(error.errno)
         }
         let outcome = socket.sendNow(lane.scratch, skip: 0, moreFollows: false)
-        lane.scratch.removeAll(keepingCapacity: true)
+        lane.scratch.clearForReuse()
         return outcome
     }
 

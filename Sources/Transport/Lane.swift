@@ -53,7 +53,7 @@ public final class Lane: @unchecked Sendable {
     /// Connections that were handed to the lane and not closed since.
     private let load = Atomic<Int>(0)
     let inbox = Locked(Inbox())
-    var working = Backlog<@Sendable () -> Void>()
+    var working = Backlog<Work>()
     var timers = LaneTimers()
     var knownNow: UInt64?
     var mustLookAgain = false
@@ -85,8 +85,14 @@ public final class Lane: @unchecked Sendable {
     /// Connections come to their end, and then the lane does.
     var isDraining = false
 
+    /// A closure that is itself the element of a generic container is wrapped in another one, with an
+    /// allocation, on its way in and on its way out.
+    struct Work: Sendable {
+        let run: @Sendable () -> Void
+    }
+
     struct Inbox: Sendable {
-        var work = Backlog<@Sendable () -> Void>()
+        var work = Backlog<Work>()
         /// Some of it is for the lane's own thread.
         var isOwnThreads = false
         var isClosed = false
@@ -149,7 +155,7 @@ public final class Lane: @unchecked Sendable {
     private func put(_ work: @escaping @Sendable () -> Void, mayVisit: Bool = false) -> Bool {
         inbox.withLock { inbox in
             if inbox.isClosed || inbox.work.count >= Self.inboxLimit { return false }
-            inbox.work.append(work)
+            inbox.work.append(Work(run: work))
             if !mayVisit { inbox.isOwnThreads = true }
             return true
         }
@@ -312,7 +318,7 @@ public final class Lane: @unchecked Sendable {
             $0.isOwnThreads = false
         }
         let hasWork = !working.isEmpty
-        while let work = working.removeFirst() { work() }
+        while let work = working.removeFirst() { work.run() }
         return hasWork
     }
 
@@ -358,6 +364,7 @@ public final class Lane: @unchecked Sendable {
     }
 
     private func resumeAll() {
+        if resumable.isEmpty { return }
         // Some may be noted again meanwhile; those have the next turn.
         swap(&resumable, &resuming)
         var number = 0
@@ -365,7 +372,7 @@ public final class Lane: @unchecked Sendable {
             resuming[number].resume()
             number += 1
         }
-        resuming.removeAll(keepingCapacity: true)
+        resuming.clearForReuse()
     }
 
     func sendAll() {
@@ -375,7 +382,7 @@ public final class Lane: @unchecked Sendable {
             sending[number].flush()
             number += 1
         }
-        sending.removeAll(keepingCapacity: true)
+        sending.clearForReuse()
     }
 }
 

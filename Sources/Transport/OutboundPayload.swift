@@ -51,6 +51,9 @@ public struct OutboundPayload: Sendable {
 
     public init(_ bytes: BufferSlice) { append(.bytes(bytes)) }
 
+    /// Makes room for so many pieces at once.
+    public mutating func reserve(pieceCount: Int) { rest.reserveCapacity(pieceCount) }
+
     /// Adds a piece behind the others; an empty one is left out.
     public mutating func append(_ piece: OutboundPiece) {
         if piece.byteCount == 0 { return }

@@ -11,10 +11,12 @@ internal import Transport
 /// | `send` | a command of this broker's own, decided by the active controller, wherever that is |
 /// | `perform` | anything else that needs this node's controller |
 final class ControllerAccess: @unchecked Sendable {
-    // @unchecked: `host` is touched on the first lane only.
+    // @unchecked: `host` and `seat` are touched on the first lane only.
 
     private let lanes: [Lane]
     private(set) var host: ControllerHost?
+    /// The seat of `host`, which each turn of the first lane uses.
+    private(set) var seat: QuorumSeat?
 
     /// How long a command of this broker's own looks for an active controller.
     private static let searchMilliseconds: Int64 = 10_000
@@ -25,12 +27,16 @@ final class ControllerAccess: @unchecked Sendable {
     init(_ lanes: [Lane]) { self.lanes = lanes }
 
     /// On the first lane.
-    func start(_ host: ControllerHost) { self.host = host }
+    func start(_ host: ControllerHost) {
+        self.host = host
+        seat = host.seat
+    }
 
     /// On the first lane, before its logs are closed.
     func stop() {
         host?.stop()
         host = nil
+        seat = nil
     }
 
     /// Calls `work` on the controller's lane; with nil, and possibly on the calling thread, if the node

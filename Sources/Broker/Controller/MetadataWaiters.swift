@@ -6,6 +6,7 @@ final class MetadataWaiters {
     private struct Waiter {
         let number: Int
         let offset: Offset
+        let lane: Lane
         let timer: TimerID
         let done: () -> Void
     }
@@ -22,11 +23,8 @@ final class MetadataWaiters {
         let timer = lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
             self?.finish { $0.number == number }
         }
-        waiters.append(Waiter(number: number, offset: offset, timer: timer, done: done))
-        self.lane = lane
+        waiters.append(Waiter(number: number, offset: offset, lane: lane, timer: timer, done: done))
     }
-
-    private weak var lane: Lane?
 
     func metadataMoved(to offset: Offset) {
         self.offset = offset
@@ -40,7 +38,7 @@ final class MetadataWaiters {
         let ready = waiters.filter(isReady)
         waiters.removeAll(where: isReady)
         for one in ready {
-            lane?.cancel(one.timer)
+            one.lane.cancel(one.timer)
             one.done()
         }
     }

@@ -7,7 +7,9 @@ internal import Settings
 /// Topics that the broker creates for its coordinators.
 enum InternalTopics {
     static func contains(_ name: String) -> Bool {
-        name == GroupPartition.offsetsTopic || name == GroupPartition.transactionsTopic
+        // Each produce request asks, and comparing whole names costs far more.
+        if name.utf8.first != UInt8(ascii: "_") { return false }
+        return name == GroupPartition.offsetsTopic || name == GroupPartition.transactionsTopic
     }
 
     /// The definition of a topic that is created automatically; internal topics have settings of their own.

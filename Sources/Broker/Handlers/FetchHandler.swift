@@ -151,7 +151,18 @@ enum FetchHandler {
                 parts.append(FetchPart(asked, topic: name, topicID: topic.topicID))
             }
         }
-        return parts.count > 1 ? withoutTwins(parts) : parts
+        return mayHaveTwins(parts) ? withoutTwins(parts) : parts
+    }
+
+    /// False if the numbers of the partitions show, without hashing, that none is named twice.
+    private static func mayHaveTwins(_ parts: [FetchPart]) -> Bool {
+        var seen: UInt64 = 0
+        for index in parts.indices {
+            let bit = UInt64(1) &<< parts[index].partition
+            if seen & bit != 0 { return true }
+            seen |= bit
+        }
+        return false
     }
 
     /// Each partition once: naming one a million times must not have it read, and waited for, a million

@@ -19,7 +19,9 @@ final class BrokerLane: @unchecked Sendable {
     // node.
 
     let core: LaneCore
+    let index: Int
     unowned let siblings: BrokerLanes
+    let placement: PartitionPlacement
     let logLane: LogLane
     let controller: ControllerAccess
     /// Nil without an authorizer: every caller may do everything.
@@ -56,7 +58,7 @@ final class BrokerLane: @unchecked Sendable {
     /// The lane has its logs and follows the metadata.
     private(set) var hasBegun = false
     /// Fetches to read again once the turn has written its appends.
-    private var wokenFetches: [FetchOperation] = []
+    private var wokenFetches = Backlog<FetchOperation>()
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
 
@@ -74,6 +76,8 @@ final class BrokerLane: @unchecked Sendable {
         self.core = core
         self.logLane = logLane
         self.siblings = siblings
+        placement = siblings.placement
+        index = core.lane.index
         controller = shared.controller
         accessPolicy = shared.accessPolicy
         isAuthorizing = shared.accessPolicy != nil
@@ -101,8 +105,6 @@ final class BrokerLane: @unchecked Sendable {
         }
     }
 
-    var index: Int { core.lane.index }
-
     /// Does work that waits for a disk on another thread, or here if none is available, and hands the result
     /// to `then` on this lane.
     func awaitDisk<Value: Sendable>(
@@ -122,7 +124,7 @@ final class BrokerLane: @unchecked Sendable {
             pacer.endTurn()
             runWokenFetches()
             messenger.endTurn()
-            if index == 0 { controller.host?.seat.updateTimer() }
+            if index == 0 { controller.seat?.updateTimer() }
         }
         try core.lane.attach(logLane.queue) { [unowned self] in
             logLane.poll(waitNanoseconds: 0)
@@ -319,10 +321,8 @@ final class BrokerLane: @unchecked Sendable {
     }
 
     private func runWokenFetches() {
-        if wokenFetches.isEmpty { return }
-        let woken = wokenFetches
-        wokenFetches.removeAll(keepingCapacity: true)
-        for fetch in woken { fetch.readAgain() }
+        // Fetches that are woken meanwhile have the next call.
+        for _ in 0..<wokenFetches.count { wokenFetches.removeFirst()?.readAgain() }
     }
 
     // MARK: Work of other threads

@@ -24,15 +24,16 @@ struct FetchYield {
 final class FetchGroup: FetchWaiter, @unchecked Sendable {
     // @unchecked: touched on the owner's lane only, but for what never changes once it is read.
 
-    private var items: [FetchItem]
+    private var items: [FetchItem] = []
     private let operation: FetchOperation
     let owner: BrokerLane
     private(set) var isFinished = false
     /// What the request says about a follower's log holds for the first read only.
     private var isFirstRead = true
 
-    init(_ item: FetchItem, operation: FetchOperation, owner: BrokerLane) {
-        items = [item]
+    init(_ item: FetchItem, operation: FetchOperation, owner: BrokerLane, expecting count: Int) {
+        items.reserveCapacity(count)
+        items.append(item)
         self.operation = operation
         self.owner = owner
     }
@@ -90,9 +91,10 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
             return
         }
         let limit = max(0, min(item.part.byteLimit, left))
-        item.answer = FetchAnswer(
+        item.answer.take(
             try replica.read(
                 from: item.part.fetchOffset, maximumByteCount: limit, limit: operation.terms.isolation))
+        item.answer.isCrowdedOut = !isFirst && limit < item.part.byteLimit
         // A batch is sent whole, but only the first of an answer may be larger than what was allowed.
         if !isFirst && item.answer.byteCount > limit { item.answer.dropRecords() }
         item.answer.topicNumber = replica.topicNumber

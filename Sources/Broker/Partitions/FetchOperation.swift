@@ -22,7 +22,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private enum State { case reading, waiting, idle, answered }
 
     let context: RequestContext
-    private var session: FetchSessionContext
+    private let session: FetchSessionContext
     let terms: FetchTerms
     private let waitMilliseconds: Int64
     private let items: [FetchItem]
@@ -61,12 +61,13 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     private func makeGroups() {
         let lanes = context.broker.siblings
+        let share = items.count / lanes.placement.laneCount + 1
         for item in items where !item.isRefused {
             let owner = lanes.owner(of: item.part.topicPartition)
             if let group = groups.first(where: { $0.owner === owner }) {
                 group.add(item)
             } else {
-                groups.append(FetchGroup(item, operation: self, owner: owner))
+                groups.append(FetchGroup(item, operation: self, owner: owner, expecting: share))
             }
         }
     }
@@ -238,16 +239,17 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             if pause > 0 { return answerNothing(pausing: pause) }
         }
         var regions: [FileRegion] = []
+        if yield.byteCount > 0 { regions.reserveCapacity(items.count) }
         var response = FetchedPartitions(sessionID: session.responseID)
         response.partitions.reserveCapacity(items.count)
         var hints = LeaderHints(context, since: 16)
-        for item in items {
+        for (index, item) in items.enumerated() {
             let error = item.answer.error
             if error != .none {
                 log(item.part, item.answer)
                 metrics.noteErrors(context.ticket.kind, [error])
             }
-            guard session.mustTell(item) else { continue }
+            guard session.mustTell(item, at: index) else { continue }
             var told = FetchedPartitions.Partition(
                 topic: item.part.topic, topicID: item.part.topicID, index: item.part.partition)
             item.answer.fill(&told)
@@ -263,7 +265,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             }
             response.partitions.append(told)
         }
-        session.finish(context.core.lane.now)
+        session.finish(items, context.core.lane.now)
         response.nodeEndpoints = hints.endpoints.map {
             .init(nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
         }

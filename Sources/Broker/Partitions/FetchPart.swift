@@ -61,6 +61,8 @@ struct FetchAnswer: Sendable {
     private(set) var slice: LogSlice?
     /// Of the records.
     private(set) var byteCount = 0
+    /// The partition might have got more records into the response had it come first.
+    var isCrowdedOut = false
     /// Nil with `read_uncommitted`.
     var abortedTransactions: [FetchResponse.AbortedTransaction]?
     /// Its records count for `leader.replication.throttled.rate`.
@@ -76,12 +78,16 @@ struct FetchAnswer: Sendable {
     /// Where the client's log and this one part ways.
     var divergingEpoch: FetchResponse.EpochEndOffset?
 
+    @inline(__always)
     init(_ error: ErrorCode, _ reason: String? = nil) {
         self.error = error
         self.reason = reason
     }
 
-    init(_ read: consuming LogReadResult) {
+    /// Replaces the answer in place: a new one would be copied several times on its way here.
+    @inline(__always)
+    mutating func take(_ read: consuming LogReadResult) {
+        self = FetchAnswer(.none)
         highWatermark = read.highWatermark
         lastStableOffset = read.lastStableOffset
         logStartOffset = read.logStartOffset
@@ -106,6 +112,7 @@ struct FetchAnswer: Sendable {
     mutating func dropRecords() {
         slice = nil
         byteCount = 0
+        isCrowdedOut = true
     }
 
     // Inlined, because a call copies all fields first.

@@ -46,7 +46,15 @@ final class FetchSession {
             partition: part.partition)
     }
 
-    func place(of part: FetchPart) -> Int? { places[Self.key(part, usesTopicIDs: usesTopicIDs)] }
+    /// - Parameter hint: where the partition was when the fetch began, which spares hashing.
+    func place(of part: FetchPart, hint: Int) -> Int? {
+        if hint < parts.count, parts[hint].part.partition == part.partition,
+            usesTopicIDs ? parts[hint].part.topicID == part.topicID : parts[hint].part.topic == part.topic
+        {
+            return hint
+        }
+        return places[Self.key(part, usesTopicIDs: usesTopicIDs)]
+    }
 
     /// Adds a partition, or replaces what is wanted of it.
     func set(_ part: FetchPart) {
@@ -157,7 +165,6 @@ struct FetchSessionContext {
     private let session: FetchSession?
     /// Only what changed is told.
     let isIncremental: Bool
-    private var sent: Set<FetchSessionKey> = []
 
     init(_ session: FetchSession?, isIncremental: Bool) {
         self.session = session
@@ -182,17 +189,15 @@ struct FetchSessionContext {
     }
 
     /// Whether the answer is news for the client; notes that it is told.
-    mutating func mustTell(_ item: FetchItem) -> Bool {
-        guard let session, let place = session.place(of: item.part) else { return true }
+    /// - Parameter index: of the item in its fetch.
+    func mustTell(_ item: FetchItem, at index: Int) -> Bool {
+        guard let session, let place = session.place(of: item.part, hint: index) else { return true }
         let (highWatermark, logStart) = (item.answer.highWatermark, item.answer.logStartOffset)
         let isNews =
             item.answer.byteCount > 0 || item.answer.isUrgent
             || session.parts[place].highWatermark != highWatermark
             || session.parts[place].logStartOffset != logStart
         if isNews {
-            if item.answer.byteCount > 0 && isIncremental {
-                sent.insert(FetchSession.key(item.part, usesTopicIDs: session.usesTopicIDs))
-            }
             // An error is told again as long as it lasts.
             let hasFailed = item.answer.error != .none
             session.noteTold(
@@ -202,8 +207,13 @@ struct FetchSessionContext {
         return isNews || !isIncremental
     }
 
-    func finish(_ now: UInt64) {
-        session?.lastUsed = now
-        session?.moveToEnd(sent)
+    /// If the size of the response has kept records back, partitions that were served go last, so that none
+    /// is left out for ever.
+    func finish(_ items: [FetchItem], _ now: UInt64) {
+        guard let session else { return }
+        session.lastUsed = now
+        guard isIncremental, items.contains(where: \.answer.isCrowdedOut) else { return }
+        let served = items.lazy.filter { $0.answer.byteCount > 0 }
+        session.moveToEnd(Set(served.map { FetchSession.key($0.part, usesTopicIDs: session.usesTopicIDs) }))
     }
 }

@@ -11,6 +11,8 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     // between the two only the owner's lane touches it, but for what is the operation's.
 
     let owner: BrokerLane
+    /// The operation's: its group for another lane.
+    var next: ProduceGroup?
     private let operation: ProduceOperation
     /// In the order of the request.
     private var parts: ContiguousArray<ProducePart> = []
@@ -32,7 +34,12 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
         parts.reserveCapacity(count)
     }
 
-    func add(_ part: consuming ProducePart) { parts.append(part) }
+    /// - Parameter refusal: why the batch is not appended.
+    @inline(__always)
+    func add(_ part: consuming ProducePart, refusal: ProduceAnswer?) {
+        parts.append(part)
+        if let refusal { parts[parts.count - 1].take(refusal) }
+    }
 
     /// Appends all parts, here or on the owner's lane.
     /// - Returns: false when that has ended, as the node stops; the parts are answered so.

@@ -22,9 +22,11 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     let acks: RequiredAcks
     let timeoutMilliseconds: Int64
     private let topics: [ProduceRequest.TopicProduceData]
+    /// Batches of all topics.
+    private let partCount: Int
     /// Of a producer with transactions; empty otherwise.
     let transactionalID: String
-    private var groups: [ProduceGroup] = []
+    private var groups = ProduceGroups()
     private var pendingGroupCount = 0
     private var timer: TimerID?
     private var isAnswered = false
@@ -34,14 +36,14 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         self.acks = acks
         timeoutMilliseconds = Int64(request.timeoutMilliseconds)
         topics = request.topicData
+        partCount = topics.reduce(0) { $0 + $1.partitionData.count }
         transactionalID = request.transactionalID ?? ""
     }
 
     /// - Parameter frame: holds the batches, which are handed on without a copy.
     func start(_ frame: BufferSlice) {
         split(frame)
-        pendingGroupCount = groups.count
-        if groups.isEmpty { return answer() }
+        if pendingGroupCount == 0 { return answer() }
         // Groups of this lane may be done at once, the last of them with an answer.
         for group in groups where !group.start() { finish(group) }
         if !isAnswered && acks == .all {
@@ -53,7 +55,6 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     /// Gives each batch to the group of its partition's lane.
     private func split(_ frame: BufferSlice) {
         let isByID = context.version >= 13
-        let count = topics.reduce(0) { $0 + $1.partitionData.count }
         var number = 0
         for topic in topics {
             let name =
@@ -64,10 +65,10 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
             }
             for data in topic.partitionData {
                 let partition = TopicPartition(topic: name, partition: data.index)
-                group(of: partition, expecting: count - number).add(
+                group(of: partition, expecting: partCount - number).add(
                     ProducePart(
                         number: number, partition: partition, topicID: topic.topicID,
-                        records: slice(data.records, of: frame), refusal: refusal))
+                        records: slice(data.records, of: frame)), refusal: refusal)
                 number += 1
             }
         }
@@ -81,10 +82,11 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     }
 
     private func group(of partition: TopicPartition, expecting count: Int) -> ProduceGroup {
-        let owner = context.broker.siblings.owner(of: partition)
-        for group in groups where group.owner === owner { return group }
-        let group = ProduceGroup(operation: self, owner: owner, expecting: count)
-        groups.append(group)
+        let lane = context.broker.placement.lane(of: partition)
+        for group in groups where group.owner.index == lane { return group }
+        let group = ProduceGroup(operation: self, owner: context.broker.siblings.all[lane], expecting: count)
+        groups.add(group)
+        pendingGroupCount += 1
         return group
     }
 
@@ -135,7 +137,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                         partition: data.index, leader: leader(of: topic, data.index, answer, &hints))
                 })
         }
-        groups = []
+        groups = ProduceGroups()
         if let firstFailure { log(firstFailure.name, firstFailure.answer) }
         if acks == .none {
             // There is no other way to say so: the client asks for metadata again when it connects.
@@ -154,21 +156,19 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
 
     /// All batches were appended where the client sent them.
     private func acknowledge() {
-        var appends: [ProduceAcknowledgement.Append] = []
-        var number = 0
-        for topic in topics {
-            appends.reserveCapacity(number + topic.partitionData.count)
-            for _ in topic.partitionData.indices {
-                let answer = answer(of: number)
-                appends.append(
-                    ProduceAcknowledgement.Append(
-                        baseOffset: answer.baseOffset, logAppendTime: answer.logAppendTime,
-                        logStartOffset: answer.logStartOffset))
-                number += 1
-            }
+        // Taken out, because a response may cause further ones.
+        var appends = exchange(&context.broker.encoder.appends, with: [])
+        for number in 0..<partCount {
+            let answer = answer(of: number)
+            appends.append(
+                ProduceAcknowledgement.Append(
+                    baseOffset: answer.baseOffset, logAppendTime: answer.logAppendTime,
+                    logStartOffset: answer.logStartOffset))
         }
-        groups = []
+        groups = ProduceGroups()
         context.respond(ProduceAcknowledgement(topics, appends))
+        appends.clearForReuse()
+        context.broker.encoder.appends = appends
     }
 
     /// The leader to name in the response; nil if the client knows it.
@@ -208,13 +208,28 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     }
 }
 
+/// The groups of one request, linked to each other, which needs no memory of its own.
+private struct ProduceGroups: Sequence, IteratorProtocol {
+    private var first: ProduceGroup?
+
+    mutating func add(_ group: ProduceGroup) {
+        group.next = first
+        first = group
+    }
+
+    mutating func next() -> ProduceGroup? {
+        defer { first = first?.next }
+        return first
+    }
+}
+
 /// How long a produce request has waited for the log of this broker, and then for followers.
 private struct ProduceWaits {
     private var start: UInt64
     private var storeTime: UInt64?
 
     /// Nil if time was up before all groups had an answer.
-    init?(_ groups: [ProduceGroup], arrival: UInt64) {
+    init?(_ groups: ProduceGroups, arrival: UInt64) {
         start = arrival
         for group in groups {
             if !group.isFinished { return nil }

@@ -13,19 +13,13 @@ struct ProducePart: Sendable {
     let topicID: TopicID
     /// Nil where the request had null, and once they were taken.
     private var records: BufferSlice?
-    private(set) var answer: ProduceAnswer
+    private(set) var answer = ProduceAnswer()
     /// Whether there is an answer; it may still be lost while the part waits.
-    private(set) var isAnswered: Bool
+    private(set) var isAnswered = false
     /// Appended and not acknowledged yet.
     var isWaiting = false
 
-    /// - Parameter refusal: why the batch is not appended.
-    init(
-        number: Int, partition: TopicPartition, topicID: TopicID, records: BufferSlice?,
-        refusal: ProduceAnswer?
-    ) {
-        answer = refusal ?? ProduceAnswer(.none)
-        isAnswered = refusal != nil
+    init(number: Int, partition: TopicPartition, topicID: TopicID, records: BufferSlice?) {
         self.number = number
         self.partition = partition
         self.topicID = topicID
@@ -65,6 +59,8 @@ struct ProduceAnswer: Sendable {
     /// The records to blame, where there are some.
     var recordIndexes: [Int32] { explanation?.recordIndexes ?? [] }
     var message: String? { explanation?.message }
+
+    init() {}
 
     init(_ error: ErrorCode, _ message: String? = nil, recordIndexes: [Int32] = []) {
         self.error = error

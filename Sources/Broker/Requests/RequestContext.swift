@@ -153,6 +153,7 @@ final class RequestContext: Sendable {
             // Splices count the length prefix, which is not part of the payload.
             let start = own.range.lowerBound - MessageWriter.lengthPrefixByteCount
             var payload = OutboundPayload()
+            payload.reserve(pieceCount: 2 * splices.count + 1)
             var position = own.range.lowerBound
             for splice in splices {
                 payload.append(BufferSlice(own.buffer, position..<(start + splice.position)))

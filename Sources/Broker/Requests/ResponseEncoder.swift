@@ -5,6 +5,8 @@ internal import KafkaProtocol
 final class ResponseEncoder {
     private var writer = MessageWriter(capacity: 4096)
     private let logger: Logger
+    /// Memory for the next acknowledgement; always empty.
+    var appends: [ProduceAcknowledgement.Append] = []
 
     /// A buffer that one large response has extended is not kept.
     private static let keptByteCount = 1 << 20
