@@ -43,6 +43,7 @@ static inline const char *dmq_web_error(CURLcode code) { return dmq_curl()->text
 // The answer to a request.
 struct dmq_web_answer {
     long status;
+    long long retry_seconds;  // of a Retry-After header; 0 without one
     size_t count;         // of bytes in the body
     size_t capacity;      // of the memory for it
     unsigned char *body;
@@ -58,22 +59,26 @@ static inline size_t dmq_web_receive(char *bytes, size_t size, size_t count, voi
     return added;
 }
 
-// Asks a server with GET, or with POST if there is a form, and waits for the answer. Its body goes to `body`.
-// `authorization` is a whole header, `authorities` a file with their certificates; both may be NULL.
+// Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to `body`.
+// `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a file with
+// their certificates, or NULL.
 // Redirections are answers like others: credentials go nowhere else.
 static inline CURLcode dmq_web_ask(
-    const char *url, const char *authorization, const char *form, const char *authorities,
+    const char *url, const char *lines, const void *content, long content_count, const char *authorities,
     long connect_milliseconds, long total_milliseconds, unsigned char *body, size_t capacity,
     struct dmq_web_answer *answer) {
+    // CURLOPT_POSTFIELDSIZE and CURLINFO_RETRY_AFTER.
+    const int content_size = 60, retry_after = 0x600039;
     answer->status = 0;
     answer->count = 0;
     answer->capacity = capacity;
     answer->body = body;
     CURL *handle = dmq_curl()->make();
     if (handle == NULL) return CURLE_OUT_OF_MEMORY;
-    struct curl_slist *headers = dmq_curl()->add(NULL, "Accept: application/json");
-    if (headers != NULL && authorization != NULL) {
-        struct curl_slist *longer = dmq_curl()->add(headers, authorization);
+    // Large content is sent without waiting for "100 Continue".
+    struct curl_slist *headers = dmq_curl()->add(NULL, "Expect:");
+    for (; headers != NULL && *lines != 0; lines += strlen(lines) + 1) {
+        struct curl_slist *longer = dmq_curl()->add(headers, lines);
         if (longer == NULL) dmq_curl()->forget(headers);
         headers = longer;
     }
@@ -88,11 +93,13 @@ static inline CURLcode dmq_web_ask(
     DMQ_SET(CURLOPT_TIMEOUT_MS, total_milliseconds);
     DMQ_SET(CURLOPT_WRITEFUNCTION, dmq_web_receive);
     DMQ_SET(CURLOPT_WRITEDATA, answer);
-    if (form != NULL) DMQ_SET(CURLOPT_POSTFIELDS, form);
+    if (content != NULL) DMQ_SET(content_size, content_count);
+    if (content != NULL) DMQ_SET(CURLOPT_POSTFIELDS, content);
     if (authorities != NULL) DMQ_SET(CURLOPT_CAINFO, authorities);
 #undef DMQ_SET
     if (code == CURLE_OK) code = dmq_curl()->perform(handle);
     if (code == CURLE_OK) code = dmq_curl()->get(handle, CURLINFO_RESPONSE_CODE, &answer->status);
+    if (code == CURLE_OK) code = dmq_curl()->get(handle, retry_after, &answer->retry_seconds);
     dmq_curl()->end(handle);
     dmq_curl()->forget(headers);
     return code;

@@ -87,8 +87,9 @@ public final class TokenSource: Sendable, CustomStringConvertible {
         let escape = endpoint.isEscaped ? Self.escaped : { $0 }
         var request = WebRequest(url: endpoint.url)
         request.credentials = (escape(endpoint.clientID), escape(endpoint.clientSecret))
-        request.form =
+        let form =
             "grant_type=client_credentials" + (endpoint.scope.map { "&scope=" + Self.escaped($0) } ?? "")
+        request.content = Array(form.utf8)
         request.authorities = endpoint.authorities
         let answer = try request.send()
         let json = JSONValue(parsing: answer.body)

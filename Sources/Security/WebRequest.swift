@@ -1,0 +1,53 @@
+internal import Base
+internal import CCurl
+
+/// A request to the web server of a token issuer or a collector, with libcurl.
+public struct WebRequest: Sendable {
+    let url: String
+    /// User and password for HTTP Basic, as they are sent.
+    var credentials: (user: String, password: String)?
+    /// Whole lines, without control characters.
+    public var headers = ["Accept: application/json"]
+    /// For POST, a form unless a header names another type; nil: GET.
+    public var content: [UInt8]?
+    /// A PEM file with the certificates of authorities; nil: those of the system.
+    public var authorities: String?
+    var connectMilliseconds = 10_000
+    public var totalMilliseconds = 10_000
+
+    public init(url: String) { self.url = url }
+
+    /// A response, with any status.
+    public struct Answer: Sendable {
+        public let status: Int
+        public let body: [UInt8]
+        /// Of a Retry-After header; 0 without one.
+        public let retrySeconds: Int
+    }
+
+    private static let isReady = dmq_web_begin() != 0
+
+    /// Waits for the answer: not for lanes.
+    /// - Throws: why there is none, or none that fits `KeySet.maximumByteCount`.
+    public func send() throws(TokenError) -> Answer {
+        if !Self.isReady { throw TokenError("\(url): libcurl is missing; install the package libcurl4") }
+        var body = [UInt8](repeating: 0, count: KeySet.maximumByteCount)
+        var headers = headers
+        if let (user, password) = credentials {
+            headers.append("Authorization: Basic " + Base64.text(Array("\(user):\(password)".utf8)))
+        }
+        var answer = dmq_web_answer()
+        let code = dmq_web_ask(
+            url, headers.map { $0 + "\0" }.joined(), content, content?.count ?? 0, authorities,
+            connectMilliseconds, totalMilliseconds, &body, body.count, &answer)
+        guard code == CURLE_OK else {
+            let reason =
+                code == CURLE_WRITE_ERROR
+                ? "the answer has more than \(body.count) bytes" : String(cString: dmq_web_error(code))
+            throw TokenError("\(url): \(reason)")
+        }
+        return Answer(
+            status: answer.status, body: Array(body.prefix(answer.count)),
+            retrySeconds: Int(answer.retry_seconds))
+    }
+}
