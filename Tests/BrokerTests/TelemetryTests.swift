@@ -1,28 +1,95 @@
 import KafkaProtocol
 import RecordFormat
+import Settings
 import SimulationKit
 import Testing
 
 @testable import Broker
 
 struct TelemetryTests {
-    @Test("A client is told that nobody wants its metrics, and keeps the identity that it got")
-    func subscriptions() throws {
-        let node = try TestNode()
-        let client = try node.client()
-        let first = try client.ask(GetTelemetrySubscriptionsRequest(), version: 0)
-        #expect(first.errorCode == .none)
-        #expect(first.clientInstanceID != .zero)
-        #expect(first.requestedMetrics == [])
-        #expect(first.pushIntervalMilliseconds == 300_000)
-        let again = try client.ask(
-            GetTelemetrySubscriptionsRequest(clientInstanceID: first.clientInstanceID), version: 0)
-        #expect(again == first)
-        let other = try client.ask(GetTelemetrySubscriptionsRequest(), version: 0)
-        #expect(other.clientInstanceID != first.clientInstanceID)
+    /// These tests give it nothing to export; `clients/telemetry.py` has a collector.
+    private func nodeWithCollector(sampleRatio: String = "0") throws -> TestNode {
+        try TestNode([
+            ("dmq.otlp.endpoint", "http://127.0.0.1:0"), ("dmq.otlp.metrics.interval.ms", "0"),
+            ("dmq.otlp.traces.sample.ratio", sampleRatio), ("telemetry.max.bytes", "1000"),
+        ])
     }
 
-    @Test("Clients are not told that they may ask: each of them would, and log what it hears")
+    @Test("A client gets the metrics of all subscriptions that match it, at the shortest interval")
+    func subscriptions() throws {
+        let node = try nodeWithCollector()
+        let client = try node.client(clientID: "shop-1")
+        let first = try client.terms()
+        #expect(first.requestedMetrics == [] && first.pushIntervalMilliseconds == 300_000)
+        for (name, settings) in [
+            "a": ["metrics": "b., a.", "interval.ms": "2000"],
+            "b": ["metrics": "c.,a.", "interval.ms": "1000", "match": "client_id = shop-.*"],
+            "c": ["metrics": "*", "match": "client_id=shop,client_source_address=127.0.0.1"],
+        ] { #expect(try client.subscribe(name, settings) == .none) }
+        #expect(try client.push(first) == .unknownSubscriptionID)
+        let second = try client.terms(first.clientInstanceID)
+        #expect(second.clientInstanceID == first.clientInstanceID)
+        #expect(second.requestedMetrics == ["a.", "b.", "c."] && second.pushIntervalMilliseconds == 1000)
+        // On another connection too.
+        #expect(try node.client(clientID: "shop-1").push(second) == .none)
+        let other = try node.client(clientID: "shop").terms()
+        #expect(other.clientInstanceID != first.clientInstanceID)
+        #expect(other.requestedMetrics == ["*"] && other.pushIntervalMilliseconds == 2000)
+        #expect(try client.subscribe("a", ["metrics": "d."], operation: 2) == .none)
+        #expect(try node.client().terms().requestedMetrics == ["a.", "b.", "d."])
+    }
+
+    @Test("A subscription with a wrong name, interval, selector or expression is refused")
+    func invalidSubscriptions() throws {
+        let node = try TestNode()
+        let client = try node.client()
+        for (key, value) in [
+            ("metric", "*"), ("interval.ms", "99"), ("interval.ms", "3600001"), ("match", "client_id"),
+            ("match", "user=a"), ("match", "client_id=("),
+        ] { #expect(try client.subscribe("a", [key: value]) == .invalidConfig, "\(key)=\(value)") }
+    }
+
+    @Test("A client pushes once in an interval, and once more when it terminates")
+    func throttling() throws {
+        let node = try nodeWithCollector()
+        let client = try node.client()
+        #expect(try client.subscribe("all", ["metrics": "*", "interval.ms": "1000"]) == .none)
+        let terms = try client.terms()
+        #expect(try client.terms(terms.clientInstanceID).errorCode == .throttlingQuotaExceeded)
+        #expect(try client.push(terms) == .none)
+        node.advance(milliseconds: 999)
+        #expect(try client.push(terms) == .throttlingQuotaExceeded)
+        node.advance(milliseconds: 1)
+        #expect(try client.push(terms) == .none)
+        #expect(try client.push(terms, isLast: true) == .none)
+        node.advance(milliseconds: 1000)
+        #expect(try client.push(terms) == .invalidRequest)
+    }
+
+    @Test("The set share of the requests of clients is sampled")
+    func sampling() throws {
+        let node = try nodeWithCollector(sampleRatio: "0.25")
+        let lane = LaneTelemetry(try #require(node.node.telemetry), node.node.configuration.settings, seed: 1)
+        let caller = Caller(host: node.node.listeners[0].address.host, clientID: "test")
+        #expect((2400...2600).contains((0..<10_000).count { _ in lane.beginSpan(for: caller) != nil }))
+    }
+
+    @Test(
+        "A node with a wrong endpoint or header does not start, and does not show credentials",
+        arguments: [
+            ("127.0.0.1:0", ""), ("http://", ""), ("http://a:secret@127.0.0.1:0", ""),
+            ("http://127.0.0.1:0", "secret"), ("http://127.0.0.1:0", "a=secret\r\nb: c"),
+        ])
+    func invalidEndpoints(url: String, headers: String) throws {
+        let error = try #require(throws: SettingErrors.self) {
+            try TestNode(
+                [("dmq.otlp.endpoint", url)] + (headers.isEmpty ? [] : [("dmq.otlp.headers", headers)]))
+        }
+        #expect("\(error)".contains(headers.isEmpty ? "dmq.otlp.endpoint" : "dmq.otlp.headers"))
+        #expect(!"\(error)".contains("secret"))
+    }
+
+    @Test("Without a collector the APIs are not named, and no metrics are asked for")
     func untold() throws {
         let node = try TestNode()
         let client = try node.client()
@@ -32,34 +99,35 @@ struct TelemetryTests {
         #expect(keys.contains(APIKey.produce.rawValue))
         #expect(!keys.contains(APIKey.getTelemetrySubscriptions.rawValue))
         #expect(!keys.contains(APIKey.pushTelemetry.rawValue))
+        #expect(try client.subscribe("all", ["metrics": "*"]) == .none)
+        #expect(try client.terms().requestedMetrics == [])
     }
 
-    @Test("Metrics that are pushed all the same are taken, unless something is wrong with them")
+    @Test("Pushed metrics are refused if they are too large, also after decompression, or malformed")
     func push() throws {
-        let node = try TestNode()
+        let node = try nodeWithCollector()
         let client = try node.client()
-        let told = try client.ask(GetTelemetrySubscriptionsRequest(), version: 0)
-        func push(
-            _ id: UniqueID, subscription: Int32, compression: Int8 = 4, byteCount: Int = 10
-        ) throws -> ErrorCode {
-            try client.ask(
-                PushTelemetryRequest(
-                    clientInstanceID: id, subscriptionID: subscription, compressionType: compression,
-                    metrics: [UInt8](repeating: 1, count: byteCount)), version: 0
-            ).errorCode
+        #expect(try client.subscribe("all", ["metrics": "*"]) == .none)
+        #expect(try client.push(GetTelemetrySubscriptionsResponse()) == .invalidRequest)
+        #expect(try client.push(client.terms(), codec: 5) == .unsupportedCompressionType)
+        #expect(try client.push(client.terms(), [1, 2, 3], codec: 4) == .invalidRecord)
+        // 1,000 bytes of a field that is skipped.
+        let valid: [UInt8] = (0..<500).flatMap { _ in [0x10, 0] }
+        let cases: [([UInt8], ErrorCode)] = [
+            (valid, .none), (valid + [0x10, 0], .telemetryTooLarge), ([0x0A, 5], .invalidRecord),
+        ]
+        for codec in CompressionCodec.allCases {
+            for (bytes, expected) in cases {
+                var writer = ByteWriter()
+                try Compressor().compress(bytes.span.bytes, codec: codec, into: &writer)
+                #expect(
+                    try client.push(client.terms(), writer.bytes, codec: Int8(codec.rawValue)) == expected)
+            }
         }
-        let (id, subscription) = (told.clientInstanceID, told.subscriptionID)
-        #expect(try push(id, subscription: subscription) == .none)
-        #expect(try push(id, subscription: subscription, compression: 0) == .none)
-        #expect(try push(.zero, subscription: subscription) == .invalidRequest)
-        #expect(try push(id, subscription: subscription &+ 1) == .unknownSubscriptionID)
-        #expect(try push(id, subscription: subscription, compression: 5) == .unsupportedCompressionType)
-        #expect(try push(id, subscription: subscription, byteCount: 1 << 20) == .none)
-        #expect(try push(id, subscription: subscription, byteCount: 1 + 1 << 20) == .telemetryTooLarge)
-        #expect(node.sink.lines(containing: "telemetry refused").count == 4)
+        #expect(node.sink.lines(containing: "telemetry refused").count == 13)
     }
 
-    @Test("What has a configuration is listed by its type; there are no subscriptions of metrics")
+    @Test("What has a configuration is listed by its type")
     func configurations() throws {
         let node = try TestNode()
         let client = try node.client()
@@ -76,5 +144,31 @@ struct TelemetryTests {
         #expect(try list([], version: 1) == ["2 events", "2 others", "4 1", "8 1"])
         let wrong = try client.ask(ListConfigResourcesRequest(resourceTypes: [3]), version: 1)
         #expect(wrong.errorCode == .unsupportedVersion)
+    }
+}
+
+extension BrokerClient {
+    fileprivate func subscribe(_ name: String, _ settings: [String: String], operation: Int8 = 0) throws
+        -> ErrorCode
+    {
+        let resource = IncrementalAlterConfigsRequest.AlterConfigsResource(
+            resourceType: 16, resourceName: name,
+            configs: settings.map { .init(name: $0, configOperation: operation, value: $1) })
+        return try ask(IncrementalAlterConfigsRequest(resources: [resource]), version: 1).responses[0]
+            .errorCode
+    }
+
+    fileprivate func terms(_ id: UniqueID = .zero) throws -> GetTelemetrySubscriptionsResponse {
+        try ask(GetTelemetrySubscriptionsRequest(clientInstanceID: id), version: 0)
+    }
+
+    fileprivate func push(
+        _ terms: GetTelemetrySubscriptionsResponse, _ metrics: [UInt8] = [], codec: Int8 = 0,
+        isLast: Bool = false
+    ) throws -> ErrorCode {
+        let request = PushTelemetryRequest(
+            clientInstanceID: terms.clientInstanceID, subscriptionID: terms.subscriptionID,
+            terminating: isLast, compressionType: codec, metrics: metrics)
+        return try ask(request, version: 0).errorCode
     }
 }

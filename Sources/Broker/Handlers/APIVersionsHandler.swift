@@ -10,14 +10,18 @@ enum APIVersionsHandler {
         }
     ]
 
-    private static let versions: [APIVersionsResponse.APIVersion] = APITable.served
-        .filter { !$0.traits.contains(.unlisted) }
-        .map {
+    private static let listed = APITable.served.filter { !$0.traits.contains(.unlisted) }
+    private static let versions = entries(listed)
+    private static let versionsWithTelemetry = entries(listed + TelemetryHandlers.served)
+
+    private static func entries(_ apis: [ServedAPI]) -> [APIVersionsResponse.APIVersion] {
+        apis.map {
             APIVersionsResponse.APIVersion(
                 apiKey: $0.key.rawValue, minVersion: $0.versions.lowerBound,
                 maxVersion: $0.versions.upperBound)
         }
         .sorted { $0.apiKey < $1.apiKey }
+    }
 
     private static func handle(_ request: APIVersionsRequest, _ context: RequestContext) {
         if context.version >= 3
@@ -28,12 +32,16 @@ enum APIVersionsHandler {
             }
             return context.respond(APIVersionsResponse(errorCode: .invalidRequest, apiKeys: versions))
         }
+        let hasCollector = context.broker.telemetry != nil
+        if hasCollector, context.version >= 3, let state = context.connection.context as? ConnectionState {
+            state.software = (request.clientSoftwareName, request.clientSoftwareVersion)
+        }
         let isKnown = context.broker.hasBegun
         // Version 3 has no way to say that a feature may be off (KAFKA-17011).
         let supported = ClusterFeature.allCases.filter { context.version >= 4 || $0.levels.lowerBound > 0 }
         context.respond(
             APIVersionsResponse(
-                apiKeys: versions,
+                apiKeys: hasCollector ? versionsWithTelemetry : versions,
                 supportedFeatures: supported.map {
                     APIVersionsResponse.SupportedFeatureKey(
                         name: $0.rawValue, minVersion: $0.levels.lowerBound, maxVersion: $0.levels.upperBound)

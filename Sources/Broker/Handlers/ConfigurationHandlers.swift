@@ -95,7 +95,7 @@ enum ConfigurationHandlers {
         case .clientMetrics where name.isEmpty, .group where name.isEmpty:
             throw CommandRefusal(.invalidRequest, "the resource has no name")
         case .clientMetrics:
-            entries = stored(core.metadata.configurations[ConfigurationResource(.clientMetrics, name)])
+            entries = ofSubscription(name, request, core)
         case .group:
             entries = ofGroup(name, request, core)
         case .brokerLogger:
@@ -144,12 +144,18 @@ enum ConfigurationHandlers {
     private static let clientMetricsSource: Int8 = 7
     private static let groupSource: Int8 = 8
 
-    /// The explicit settings of a resource without a table of settings.
-    private static func stored(_ own: [String: String]) -> [Entry] {
-        own.sorted { $0.key < $1.key }.map {
-            Entry(
-                name: $0.key, value: $0.value, configSource: clientMetricsSource,
-                configType: SettingType.string.rawValue, documentation: nil)
+    /// All settings of a subscription to client metrics, and any others that the first release has stored.
+    private static func ofSubscription(
+        _ name: String, _ request: DescribeConfigsRequest, _ core: LaneCore
+    ) -> [Entry] {
+        let own = core.metadata.configurations[ConfigurationResource(.clientMetrics, name)]
+        return Set(ClientMetricsSettings.all.map(\.name) + own.keys).sorted().map { key in
+            let setting = ClientMetricsSettings.descriptor(key)
+            return Entry(
+                name: key, value: own[key] ?? setting?.defaultText,
+                configSource: own[key] == nil ? SettingSource.defaults.rawValue : clientMetricsSource,
+                configType: (setting?.type ?? .string).rawValue,
+                documentation: request.includeDocumentation ? setting?.meaning : nil)
         }
     }
 
@@ -218,12 +224,14 @@ enum ConfigurationHandlers {
         context.core.logger.log(
             .info, "settings changed",
             [
-                LogField("of", outcome.type == ConfigurationResourceType.topic.rawValue ? "topic" : "broker"),
+                LogField("of", "\(ConfigurationResourceType(rawValue: outcome.type) ?? .broker)"),
                 LogField("name", outcome.name), LogField("peer", context.connection.peer),
             ])
         switch ConfigurationResourceType(rawValue: outcome.type) {
         case .topic: context.noteChange(.alterConfigurations, .topic, outcome.name)
         case .group: context.noteChange(.alterConfigurations, .group, outcome.name)
+        case .clientMetrics:
+            context.noteClusterChange(.alterConfigurations, [LogField("subscription", outcome.name)])
         default: context.noteClusterChange(.alterConfigurations, [LogField("broker", outcome.name)])
         }
     }

@@ -71,7 +71,10 @@ enum OffsetHandlers {
     // MARK: The log
 
     static func note(_ errors: [ErrorCode], _ event: StaticString, _ context: RequestContext) {
-        guard let error = errors.first(where: { $0 != .none }) else { return }
+        // The REST interface of another node asks all brokers about all partitions.
+        let expected: ErrorCode = context.caller.nodeID == nil ? .none : .notLeaderOrFollower
+        guard let error = errors.first(where: { $0 != .none && $0 != expected && !context.isLeaderProbe($0) })
+        else { return }
         context.logRefusal(event) {
             [LogField("error", error), LogField("reason", error.message)]
         }

@@ -16,6 +16,7 @@ enum ProduceHandler {
     ]
 
     private static func handle(_ request: ProduceRequest, _ context: RequestContext, _ frame: BufferSlice) {
+        context.span?.noteProduced(request, frame, context.core)
         guard let acks = RequiredAcks(rawValue: request.acks), context.version >= 3 else {
             let code: ErrorCode = context.version < 3 ? .unsupportedVersion : .invalidRequiredAcks
             return refuseAll(request, context, code)

@@ -1,72 +1,103 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Security
+internal import Settings
 internal import SystemIO
+internal import Transport
 
-/// GetTelemetrySubscriptions and PushTelemetry: metrics that clients would push if somebody had subscribed to
-/// them, which nobody can (KIP-714).
+/// GetTelemetrySubscriptions and PushTelemetry: the metrics of clients (KIP-714), which go to the collector.
+/// A node without a collector does not name these APIs in ApiVersions, and asks for no metrics.
 enum TelemetryHandlers {
     static let served = [
         ServedAPI(0...0, .everyone, [.anyBroker, .unlisted]) {
             (request: GetTelemetrySubscriptionsRequest, context) in
             subscriptions(request, context)
         },
-        ServedAPI(0...0, .everyone, .unlisted) { (request: PushTelemetryRequest, context) in
-            push(request, context)
+        ServedAPI(0...0, .everyone, [.anyBroker, .unlisted]) { (request: PushTelemetryRequest, context) in
+            let error = push(request, context)
+            // Clients learn of a changed subscription by this error.
+            if error != .none && error != .unknownSubscriptionID {
+                context.logRefusal("telemetry refused") {
+                    [LogField("error", error), LogField("reason", error.message)]
+                }
+            }
+            context.respond(PushTelemetryResponse(errorCode: error))
         },
     ]
 
-    /// When clients ask again: Kafka's default.
-    static let intervalMilliseconds: Int32 = 300_000
-    /// The most that a client may push at once: Kafka's default.
-    static let maximumByteCount: Int32 = 1 << 20
     /// zstd, lz4, gzip, snappy, as Kafka prefers them.
-    static let compressionTypes: [Int8] = [4, 3, 1, 2]
-    private static let uncompressed: Int8 = 0
+    private static let compressionTypes: [Int8] = [4, 3, 1, 2]
+    /// By which the client's identity may enlarge a push: it is added to each resource.
+    private static let identityByteLimit = 4 << 20
 
     private static func subscriptions(
         _ request: GetTelemetrySubscriptionsRequest, _ context: RequestContext
     ) {
-        var id = request.clientInstanceID
-        while id == .zero {
-            let (high, low) = SystemRandom.identifier()
-            id = UniqueID(high: high, low: low)
+        let id = request.clientInstanceID == .zero ? DirectoryFormat.newID() : request.clientInstanceID
+        let instance = instance(id, context)
+        guard instance.admitsQuestion(now: context.core.lane.timeSource.monotonicNanoseconds()) else {
+            return context.respond(GetTelemetrySubscriptionsResponse(errorCode: .throttlingQuotaExceeded))
         }
         context.respond(
             GetTelemetrySubscriptionsResponse(
-                clientInstanceID: id, subscriptionID: subscriptionID(of: id),
-                acceptedCompressionTypes: compressionTypes, pushIntervalMilliseconds: intervalMilliseconds,
-                telemetryMaxBytes: maximumByteCount, deltaTemporality: true, requestedMetrics: []))
+                clientInstanceID: id, subscriptionID: instance.subscriptionID,
+                acceptedCompressionTypes: compressionTypes,
+                pushIntervalMilliseconds: Int32(instance.terms.milliseconds),
+                telemetryMaxBytes: Int32(clamping: context.core.settings[BrokerSettings.telemetryBytes]),
+                deltaTemporality: true, requestedMetrics: instance.terms.metrics))
     }
 
-    /// Changes whenever what a client is asked for does: of no metrics at this interval it is always the
-    /// same, mixed with the client's ID.
-    static func subscriptionID(of client: UniqueID) -> Int32 {
-        let terms = Array("[]\(intervalMilliseconds)".utf8)
-        let mixed = client.high ^ client.low
-        let hash = UInt32(truncatingIfNeeded: mixed >> 32) ^ UInt32(truncatingIfNeeded: mixed)
-        return Int32(bitPattern: CRC32C.checksum(terms.span.bytes) ^ hash)
-    }
-
-    private static func push(_ request: PushTelemetryRequest, _ context: RequestContext) {
-        if let error = problem(request) {
-            context.logRefusal("telemetry refused") {
-                [LogField("error", error), LogField("reason", error.message)]
+    private static func push(_ request: PushTelemetryRequest, _ context: RequestContext) -> ErrorCode {
+        let id = request.clientInstanceID
+        // Kafka reserves these two.
+        if id.high == 0 && id.low <= 1 { return .invalidRequest }
+        let instance = instance(id, context)
+        let error = instance.admit(request, now: context.core.lane.timeSource.monotonicNanoseconds())
+        guard error == .none, let codec = request.codec else { return error }
+        let pushed = request.metrics
+        if pushed.count > context.core.settings[BrokerSettings.telemetryBytes] { return .telemetryTooLarge }
+        // A client without a subscription cannot write to the collector.
+        guard let telemetry = context.broker.telemetry, !instance.terms.metrics.isEmpty, !pushed.isEmpty
+        else { return .none }
+        var labels = identity(id, context)
+        labels["principal"] = "\(context.caller.principal)"
+        labels["node_id"] = "\(context.core.nodeID)"
+        do {
+            let metrics = try telemetry.decompressor.withDecompressed(pushed.span.bytes, codec: codec) {
+                [UInt8](copying: $0)
             }
-            return context.respond(PushTelemetryResponse(errorCode: error))
+            let export = try PushedMetrics.labelled(
+                metrics, Array(labels), maximumByteCount: metrics.count + identityByteLimit)
+            if !export.isEmpty { telemetry.node.exporter.submit(export, .clients) }
+            return .none
+        } catch RecordBatchError.decompressedTooLarge, ProtobufError.tooLarge {
+            return .telemetryTooLarge
+        } catch {
+            return .invalidRecord
         }
-        // Nobody reads it.
-        context.respond(PushTelemetryResponse())
     }
 
-    private static func problem(_ request: PushTelemetryRequest) -> ErrorCode? {
-        if request.clientInstanceID == .zero { return .invalidRequest }
-        if request.subscriptionID != subscriptionID(of: request.clientInstanceID) {
-            return .unknownSubscriptionID
+    /// The connection's instance; a new one for another ID, and after a change of the subscriptions.
+    private static func instance(_ id: UniqueID, _ context: RequestContext) -> ClientInstance {
+        let state = context.connection.context as? ConnectionState
+        let version = context.broker.telemetry?.subscriptionVersion ?? 0
+        if let known = state?.clientInstance, known.id == id, known.subscriptionVersion == version {
+            return known
         }
-        if request.compressionType != uncompressed && !compressionTypes.contains(request.compressionType) {
-            return .unsupportedCompressionType
-        }
-        return request.metrics.count > Int(maximumByteCount) ? .telemetryTooLarge : nil
+        let terms = context.broker.telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Terms()
+        let instance = ClientInstance(id, terms, subscriptionVersion: version)
+        state?.clientInstance = instance
+        return instance
+    }
+
+    /// The values of `MetricsSubscription.selectors`.
+    private static func identity(_ id: UniqueID, _ context: RequestContext) -> [String: String] {
+        let software = (context.connection.context as? ConnectionState)?.software
+        let values = [
+            "\(id)", context.caller.clientID, software?.name ?? "unknown", software?.version ?? "unknown",
+            "\(context.caller.host)", "\(context.connection.peer.port)",
+        ]
+        return Dictionary(uniqueKeysWithValues: zip(MetricsSubscription.selectors, values))
     }
 }

@@ -27,6 +27,8 @@ final class BrokerLane: @unchecked Sendable {
     /// Whether there is an authorizer, for requests that come often.
     let isAuthorizing: Bool
     let audit: AuditLog
+    /// Nil without a collector.
+    let telemetry: LaneTelemetry?
     /// Waits for the disk, so that the lane does not.
     let workers: WorkerThreads
     let encoder: ResponseEncoder
@@ -68,6 +70,7 @@ final class BrokerLane: @unchecked Sendable {
         let copier: ReplicaCopier
         let workers: WorkerThreads
         var throttles = ReplicationThrottles()
+        var telemetry: NodeTelemetry?
     }
 
     init(_ core: LaneCore, logLane: LogLane, siblings: BrokerLanes, _ shared: Shared) {
@@ -78,6 +81,7 @@ final class BrokerLane: @unchecked Sendable {
         accessPolicy = shared.accessPolicy
         isAuthorizing = shared.accessPolicy != nil
         audit = AuditLog(core.logger, core.configuration.auditSink)
+        telemetry = shared.telemetry.map { LaneTelemetry($0, core.settings) }
         workers = shared.workers
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
@@ -159,6 +163,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Begins with the metadata by which the lane's logs were recovered.
     func begin(_ image: MetadataImage) {
         core.begin(image)
+        telemetry?.updateSubscriptions(core)
         updateSettings()
         updateBrokers()
         for topic in image.topics.all { applyAll(topic) }
@@ -197,6 +202,7 @@ final class BrokerLane: @unchecked Sendable {
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }
+        if resources.contains(where: { $0.type == .clientMetrics }) { telemetry?.updateSubscriptions(core) }
         if !delta.changedBrokers.isEmpty { updateBrokers() }
         if !delta.coordination.isEmpty { for wait in coordinationWaits.all { wait.note(delta.coordination) } }
         for (id, deleted) in delta.deletedTopics {

@@ -14,6 +14,8 @@ public struct NodeMetrics: Sendable {
     let lanes: [LaneSample]
     /// By `TopicNumbers`.
     let topics: [String?]
+    /// By `OTLPSignal`; empty without a collector.
+    let exports: [OTLPExporter.Counts]
     let nodeID: Int32
     /// In seconds since the Unix epoch.
     let startTime: Double
@@ -41,6 +43,7 @@ public struct NodeMetrics: Sendable {
         self.lags = lags
         self.lanes = lanes
         topics = node.lanes.topicNumbers.names
+        exports = node.telemetry?.exporter.counts ?? []
         nodeID = node.configuration.nodeID
         startTime = Double(node.lanes.first.core.metrics.startTime) / 1000
     }
@@ -55,6 +58,18 @@ public struct NodeMetrics: Sendable {
         writeReplication(&writer)
         writeGroups(&writer)
         writeController(&writer)
+        writeExports(&writer)
+    }
+
+    private func writeExports(_ writer: inout some MetricWriter) {
+        writer.begin(
+            MetricFamily(
+                "dmq_otlp_items_total", .counter,
+                "spans, sets of the node's metrics and pushes of clients, exported or dropped"))
+        for (signal, counts) in zip(OTLPSignal.allCases, exports) {
+            writer.sample([("signal", "\(signal)"), ("outcome", "exported")], counts.exported)
+            writer.sample([("signal", "\(signal)"), ("outcome", "dropped")], counts.dropped)
+        }
     }
 }
 

@@ -82,6 +82,7 @@ extension BrokerConfiguration {
                             stored: values.map { (key: $0.key, value: $0.value) },
                             for: resource.name.isEmpty ? .allBrokers : .thisBroker)
                     case .group: try GroupSetting.check(values, broker: settings)
+                    case .clientMetrics: _ = try MetricsSubscription(values)
                     default: break
                     }
                     return nil
@@ -90,7 +91,8 @@ extension BrokerConfiguration {
                 }
             },
             isList: { type, name in
-                SettingTable.descriptor(name, type == .topic ? .topic : .broker)?.type == .list
+                if type == .clientMetrics { return ClientMetricsSettings.descriptor(name)?.type == .list }
+                return SettingTable.descriptor(name, type == .topic ? .topic : .broker)?.type == .list
             },
             defaultValue: { type, name in
                 type == .topic

@@ -29,6 +29,8 @@ public struct BrokerConfiguration: Sendable {
     /// Over which brokers speak with each other.
     let interBrokerListener: String?
     public let security: NodeSecurity
+    /// `dmq.otlp.endpoint`
+    let collector: OTLPEndpoint?
     public let createsTopics: Bool
     /// `dmq.request.max.elements`.
     public let requestElementCount: Int
@@ -50,6 +52,7 @@ public struct BrokerConfiguration: Sendable {
     ) throws(SettingErrors) {
         let plan = try ListenerPlan(settings)
         security = try NodeSecurity(settings, plan)
+        collector = try OTLPEndpoint(settings)
         self.settings = settings
         self.directoryPaths = directoryPaths
         metadataDirectoryPath = settings[BrokerSettings.metadataLogDirectory]

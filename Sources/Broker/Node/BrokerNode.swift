@@ -25,6 +25,7 @@ public final class BrokerNode: @unchecked Sendable {
     let lanes: BrokerLanes
     let controller: ControllerAccess
     let settings: NodeSettings
+    var telemetry: NodeTelemetry? { lanes.first.telemetry?.node }
     private let group: LaneGroup
     private let store: LogStore
     private let fileSystem: any FileSystem
@@ -101,7 +102,8 @@ public final class BrokerNode: @unchecked Sendable {
             quotaMeters: QuotaMeters(
                 windowCount: configuration.settings[BrokerSettings.quotaWindows],
                 windowSeconds: configuration.settings[BrokerSettings.quotaWindowSeconds]),
-            copier: copier, workers: checkpointer)
+            copier: copier, workers: checkpointer,
+            telemetry: NodeTelemetry(configuration, clusterID: store.clusterID, logger))
         do throws(IOError) {
             for lane in group.lanes {
                 let queue = try Self.makeQueue(for: lane, appendQueue, configuration, logger)
@@ -185,6 +187,7 @@ public final class BrokerNode: @unchecked Sendable {
         isolation = Isolation(lanes, fileSystem)
         lanes.first.perform { [self] lane in
             isolation?.start()
+            telemetry?.scheduleMetrics(of: self)
             DirectoryWatch(lane.core, controller, gaveUp: gaveUp).start()
             NodeTLSWatch(configuration.security.tls.sources, lane.core.lane, checkpointer, logger).start()
         }
@@ -409,11 +412,13 @@ public final class BrokerNode: @unchecked Sendable {
         settings.cleaner?.stop()
         settings.copier.stop()
         checkpointer.finish()
+        telemetry?.finishEncoding()
         group.stop(drainMilliseconds: configuration.drainMilliseconds)
         joiner.finish()
         resolver.finish()
         authentication.keys.finish()
         store.markCleanShutdown(brokerEpoch: brokerEpoch)
+        telemetry?.exporter.finish()
     }
 
     /// Hands over what this node leads while it still answers requests (controlled shutdown).

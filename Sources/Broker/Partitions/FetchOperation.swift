@@ -246,7 +246,9 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             if error != .none {
                 log(item.part, item.answer)
                 metrics.noteErrors(context.ticket.kind, [error])
+                context.span?.noteErrors([error])
             }
+            context.span?.noteTopic(item.part.topic)
             guard session.mustTell(item) else { continue }
             var told = FetchedPartitions.Partition(
                 topic: item.part.topic, topicID: item.part.topicID, index: item.part.partition)
@@ -314,6 +316,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     }
 
     private func log(_ part: FetchPart, _ answer: FetchAnswer) {
+        if context.isLeaderProbe(answer.error) { return }
         context.logRefusal(
             "fetch refused", ErrorMapping.fetchLogLevel(answer.error, isFollower: terms.replica != nil),
             [

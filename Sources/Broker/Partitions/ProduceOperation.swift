@@ -193,6 +193,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     }
 
     private func log(_ name: String, _ answer: ProduceAnswer) {
+        if context.isLeaderProbe(answer.error) { return }
         // Another broker that forwards records may know of an election first, and tries again.
         let isEarly = answer.error == .notLeaderOrFollower && context.caller.nodeID != nil
         context.logRefusal(

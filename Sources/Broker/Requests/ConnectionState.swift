@@ -11,6 +11,9 @@ final class ConnectionState {
     var heartbeatBrokerID: Int32?
     /// The client has sent a Metadata request on this connection.
     var hasAskedForMetadata = false
+    /// From ApiVersions; kept only for the metrics of clients.
+    var software: (name: String, version: String)?
+    var clientInstance: ClientInstance?
     /// Nil on listeners without SASL.
     let authentication: ConnectionAuthentication?
     /// Requests pass the `AuthenticationGate`.

@@ -23,10 +23,13 @@ final class RequestContext: Sendable {
     private let producePause: Int64
     /// The header of the Envelope in which another node has forwarded the request.
     private let envelope: RequestHeader?
+    /// Nil unless the request is traced.
+    let span: RequestSpan?
 
     init(
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
-        byteCount: Int, arrival: UInt64? = nil, producePause: Int64 = 0, envelope: RequestHeader? = nil
+        byteCount: Int, arrival: UInt64? = nil, producePause: Int64 = 0, envelope: RequestHeader? = nil,
+        span: RequestSpan? = nil
     ) {
         self.arrival = arrival ?? broker.core.lane.now
         self.broker = broker
@@ -39,6 +42,7 @@ final class RequestContext: Sendable {
         self.byteCount = byteCount
         self.producePause = producePause
         self.envelope = envelope
+        self.span = span
     }
 
     /// The context of the request inside an Envelope, of which this is the context. Its answer is returned in
@@ -100,6 +104,7 @@ final class RequestContext: Sendable {
     /// The ticket is completed.
     func noteResponse() {
         core.metrics.noteResponse(ticket.kind, arrival: arrival, turn: core.lane.now)
+        span?.end(self)
     }
 
     private func noteErrors<Body: ResponseMessage>(_ body: Body) {
@@ -107,6 +112,7 @@ final class RequestContext: Sendable {
         if Body.self == ProduceAcknowledgement.self { return }
         guard let coded = body as? any CodedResponse else { return }
         core.metrics.noteErrors(UInt8(truncatingIfNeeded: header.rawAPIKey), coded.errorCodes)
+        span?.noteErrors(coded.errorCodes)
     }
 
     /// Counts a produce request, and reads no further one while its client is over the quota.
@@ -116,7 +122,7 @@ final class RequestContext: Sendable {
         connection.pauseReading(milliseconds: pause)
         return RequestContext(
             broker: broker, listener: listener, caller: caller, header: header, ticket: ticket,
-            byteCount: byteCount, arrival: arrival, producePause: pause, envelope: envelope)
+            byteCount: byteCount, arrival: arrival, producePause: pause, envelope: envelope, span: span)
     }
 
     private func pauseForQuota() -> Int64 {
@@ -142,6 +148,7 @@ final class RequestContext: Sendable {
     /// Answers with a response whose record batches lie in files: the token of each splice is an index of
     /// `regions`. Quotas are checked by the calling handler.
     func respond(_ body: some ResponseMessage, regions: [FileRegion]) {
+        span?.noteFetched(regions)
         if regions.isEmpty { return send(body) }
         broker.encoder.encode(body, for: self) { bytes, splices in
             if let frame = joined(bytes, splices, regions) {
@@ -211,6 +218,11 @@ extension RequestHeader {
 }
 
 extension RequestContext {
+    /// Whether an error is no refusal: the REST interface finds a leader by asking this node first.
+    func isLeaderProbe(_ error: ErrorCode) -> Bool {
+        error == .notLeaderOrFollower && connection.isWithinProcess
+    }
+
     /// As `logRefusal`, with the fields in braces.
     func logRefusal(_ event: StaticString, _ level: LogLevel = .info, fields: () -> [LogField]) {
         logRefusal(event, level, fields())

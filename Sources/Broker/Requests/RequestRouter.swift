@@ -92,7 +92,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
         let context = RequestContext(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
-            byteCount: frame.byteCount)
+            byteCount: frame.byteCount, span: broker.telemetry?.beginSpan(for: caller))
         core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
         guard api.versions.contains(parsed.header.apiVersion) else {
             if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }

@@ -11,7 +11,7 @@ public enum BrokerSettings {
     /// All of them, in the order of the page.
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
-        compaction, cluster, groups, transactions, quotas,
+        compaction, cluster, groups, transactions, quotas, telemetry,
     ]
 
     static let topicDefaults = SettingFamily(

@@ -3,7 +3,7 @@
 ///
 /// The expression becomes a machine that is in several states at a time (Thompson, 1968), of which the sets
 /// that come up are remembered, so that a byte of a name mostly costs one look into a table.
-struct TopicPattern {
+public struct TopicPattern {
     private enum Instruction {
         case byte(ByteSet, next: Int)
         case split(Int, Int)
@@ -37,7 +37,7 @@ struct TopicPattern {
     /// More are not remembered at a time.
     private static let stageLimit = 400
 
-    init(_ pattern: String) throws(PatternError) {
+    public init(_ pattern: String) throws(PatternError) {
         let node = try PatternParser.parse(pattern)
         try emit(node)
         try add(.match)
@@ -104,7 +104,8 @@ struct TopicPattern {
 
     // MARK: Matching
 
-    mutating func matches(_ name: String) -> Bool {
+    /// Whether the whole name matches.
+    public mutating func matches(_ name: String) -> Bool {
         var stage = first
         for byte in name.utf8 {
             let next = stages[Int(stage)].next[Int(byte)]

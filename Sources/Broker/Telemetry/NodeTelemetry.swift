@@ -1,0 +1,69 @@
+internal import Base
+internal import RecordFormat
+internal import Settings
+internal import Synchronization
+internal import SystemIO
+internal import Transport
+
+/// Encodes the metrics and spans of a node for the exporter, on a thread of its own. A node without
+/// `dmq.otlp.endpoint` has none.
+final class NodeTelemetry: @unchecked Sendable {
+    // @unchecked: only the thread uses `decompressor`.
+
+    /// Spans that wait to be encoded, and the bytes of their records: more are dropped.
+    private static let waitingLimit = (count: 4096, byteCount: 32 << 20)
+
+    let exporter: OTLPExporter
+    private let thread = WorkerThreads(limit: 1, queueLimit: waitingLimit.count, name: "dmq-telemetry")
+    private let waitingByteCount = Atomic(0)
+    private let decompressor = Decompressor(maximumByteCount: RequestSpan.decompressedByteLimit)
+
+    init?(_ configuration: BrokerConfiguration, clusterID: String, _ logger: Logger) {
+        guard let endpoint = configuration.collector else { return nil }
+        var resource = ProtobufWriter()
+        for (key, value) in [
+            ("service.name", "dmq"), ("service.version", Release.version),
+            ("service.instance.id", "\(clusterID)/\(configuration.nodeID)"), ("host.name", Machine.hostName),
+        ] { resource.write(1, attribute: key, value) }
+        exporter = OTLPExporter(endpoint, resource: resource.bytes, logger: logger.named("otlp"))
+    }
+
+    /// Exports the node's metrics after each interval. On the first lane.
+    func scheduleMetrics(of node: BrokerNode) {
+        let interval = node.configuration.settings[BrokerSettings.otlpMetricsMilliseconds]
+        if interval == 0 { return }
+        _ = node.lanes.first.core.lane.schedule(afterMilliseconds: Int64(interval)) { [self, weak node] in
+            guard let node else { return }
+            if (try? thread.submit { [self] in exportMetrics(of: node) }) == true { return }
+            exporter.noteDropped(.metrics)
+            scheduleMetrics(of: node)
+        }
+    }
+
+    private func exportMetrics(of node: BrokerNode) {
+        let first = node.lanes.first
+        defer { first.perform { [self] _ in scheduleMetrics(of: node) } }
+        guard node.isServing, let metrics = NodeMetrics(of: node) else { return }
+        var writer = OTLPMetricWriter(
+            startMilliseconds: first.core.metrics.startTime,
+            nowMilliseconds: first.core.lane.timeSource.wallClockMilliseconds())
+        metrics.write(to: &writer)
+        exporter.submit(writer.finish(), .metrics)
+    }
+
+    /// Takes over a span that has ended.
+    func export(_ span: RequestSpan) {
+        let byteCount = span.recordByteCount
+        let job: @Sendable () -> Void = { [self] in
+            exporter.submit(span.encoded(decompressor), .traces)
+            waitingByteCount.subtract(byteCount, ordering: .relaxed)
+        }
+        let fits = waitingByteCount.add(byteCount, ordering: .relaxed).newValue <= Self.waitingLimit.byteCount
+        if fits, (try? thread.submit(job)) == true { return }
+        waitingByteCount.subtract(byteCount, ordering: .relaxed)
+        exporter.noteDropped(.traces)
+    }
+
+    /// Encodes the waiting spans and takes no more. Before the lanes end, because metrics wait for them.
+    func finishEncoding() { thread.finish() }
+}
