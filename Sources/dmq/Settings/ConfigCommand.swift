@@ -1,18 +1,23 @@
 import Base
-import DMQClient
+@_spi(Commands) import DMQClient
 import SystemIO
 
-/// `dmq config`: shows and changes the settings of topics and brokers.
+/// `dmq config`: shows and changes the settings of topics, brokers and client metrics.
 enum ConfigCommand {
     static let command = Subcommand(description: description) { command in
-        let resource = try resource(command)
+        if command.path.last == "subscriptions" {
+            return try await ClientOptions.withClient(command) { client in
+                try await listSubscriptions(command, Admin(client, command))
+            }
+        }
+        let resource = try ConfigTarget(command)
         return try await ClientOptions.withClient(command) { client in
             try await run(command, Admin(client, command), resource)
         }
     }
 
     private static let description = CommandDescription(
-        name: "config", summary: "Shows and changes the settings of topics and brokers.",
+        name: "config", summary: "Shows and changes the settings of topics, brokers and client metrics.",
         options: ClientOptions.all + [
             ClientOptions.json,
             CommandOption(
@@ -20,6 +25,9 @@ enum ConfigCommand {
             CommandOption(
                 "broker", .text, placeholder: "ID",
                 summary: "the settings of a broker; \"all\": the defaults of all brokers"),
+            CommandOption(
+                "client-metrics", .text, placeholder: "NAME",
+                summary: "a subscription to the metrics of clients"),
         ],
         subcommands: [
             CommandDescription(
@@ -38,26 +46,32 @@ enum ConfigCommand {
                 examples: [
                     CommandExample("dmq config set --topic events retention.ms=7d", "a week"),
                     CommandExample("dmq config set --topic events retention.ms=", "the default again"),
+                    CommandExample("dmq config set --client-metrics all 'metrics=*'", "from every client"),
                 ]),
+            CommandDescription(
+                name: "subscriptions", summary: "Lists the subscriptions to the metrics of clients."),
         ])
 
-    private static func resource(_ command: ParsedCommand) throws(CommandLineError) -> ConfigResource {
-        switch (command.textIfGiven("topic"), command.textIfGiven("broker")) {
-        case (let topic?, nil): return .topic(topic)
-        case (nil, "all"?): return .broker(nil)
-        case (nil, let text?):
-            guard let id = Int32(text), id >= 0 else {
-                throw .badValue(option: "--broker", value: text, reason: "use a broker's ID or all")
+    private static func listSubscriptions(_ command: ParsedCommand, _ admin: Admin) async throws -> Int32 {
+        let output = Output()
+        let keys = ["metrics", "interval.ms", "match"]
+        var table = TextTable(columns: (["name"] + keys).map { ($0, .left) })
+        for name in try await admin.listMetricsSubscriptions() {
+            let entries = try await admin.describeMetricsSubscription(name)
+            table.append([name] + keys.map { key in entries.first { $0.name == key }?.value ?? "" })
+            guard command.flag("json") else { continue }
+            try output.json { json in
+                json.field("name", name)
+                for entry in entries { json.field(entry.name, entry.value) }
             }
-            return .broker(id)
-        case (nil, nil): throw .missingOption("--topic TOPIC or --broker", expected: "ID")
-        case (_?, let text?):
-            throw .badValue(option: "--broker", value: text, reason: "--topic is given as well")
         }
+        if !command.flag("json") { try output.write(Array(table.shown.utf8)) }
+        try output.flush()
+        return 0
     }
 
     private static func run(
-        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigResource
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget
     ) async throws -> Int32 {
         let output = Output()
         switch command.path.last {
@@ -65,20 +79,19 @@ enum ConfigCommand {
             var changes: [(name: String, change: ConfigChange)] = []
             for text in command.arguments {
                 let given = try Setting.parse(text, option: "the setting")
-                let setting = Setting.stored(given, resource.settingScope)
-                changes.append((setting.name, setting.value.isEmpty ? .delete : .set(setting.value)))
+                changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
             }
-            try await admin.alterSettings(of: resource, changes, onlyValidates: command.flag("dry-run"))
+            try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
             if command.flag("json") {
                 let names = changes.map(\.name)
-                for entry in try await admin.describeSettings(of: resource, names: names) {
+                for entry in try await resource.describe(admin, names: names) {
                     try json(entry, output)
                 }
             } else {
                 try output.line("\(resource) \(command.flag("dry-run") ? "can be changed" : "changed")")
             }
         case "get":
-            let entries = try await admin.describeSettings(of: resource, names: command.arguments)
+            let entries = try await resource.describe(admin, names: command.arguments)
             for name in command.arguments {
                 guard let entry = entries.first(where: { $0.name == name }) else {
                     throw CommandFailure("\(resource) has no setting \(name); dmq config list shows them")
@@ -91,7 +104,7 @@ enum ConfigCommand {
                 }
             }
         default:
-            let entries = try await admin.describeSettings(of: resource)
+            let entries = try await resource.describe(admin)
                 .filter { !command.flag("changed") || !$0.isDefault }
             if command.flag("json") {
                 for entry in entries { try json(entry, output) }
