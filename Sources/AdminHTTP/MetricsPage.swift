@@ -4,10 +4,10 @@ internal import Broker
 /// Prometheus' text format, version 0.0.4. Written as bytes: a page may have twenty thousand samples.
 struct MetricsPage: MetricWriter {
     private(set) var bytes: [UInt8] = []
-    private var name: StaticString = ""
+    private var name = ""
 
     mutating func begin(_ family: MetricFamily) {
-        name = family.name
+        name = family.name.description
         append("# HELP ")
         append(family.name)
         append(" ")
@@ -81,6 +81,8 @@ struct MetricsPage: MetricWriter {
     }
 
     private mutating func appendEscaped(_ value: String) {
+        let isPlain = value.utf8.allSatisfy { $0 > UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }
+        if isPlain { return append(value) }
         for byte in value.utf8 {
             switch byte {
             case UInt8(ascii: "\\"), UInt8(ascii: "\""): bytes += [UInt8(ascii: "\\"), byte]

@@ -34,17 +34,20 @@ final class ConsumerLagReader: @unchecked Sendable {
         broker.gatherFromAll { lane in
             lane.groups.positions
         } done: { [self] positions in
-            // Offsets outlive partitions for a moment.
-            ask(LagQuestion(positions.flatMap(\.self).filter { broker.core.knows($0.partition) }), done)
+            ask(positions, done)
         }
     }
 
-    private func ask(_ question: LagQuestion, _ done: @escaping (ConsumerLags) -> Void) {
+    private func ask(_ positions: [[GroupPosition]], _ done: @escaping (ConsumerLags) -> Void) {
         let core = broker.core
         var own: [Int] = []
         var others: [Int32: [Int]] = [:]
-        for (number, position) in question.positions.enumerated() {
+        let question = LagQuestion()
+        for position in positions.joined() {
+            // Offsets outlive partitions for a moment.
             guard let leader = core.image(of: position.partition)?.leader else { continue }
+            let number = question.positions.count
+            question.positions.append(position)
             if leader == core.nodeID {
                 own.append(number)
             } else {
@@ -130,11 +133,9 @@ final class ConsumerLagReader: @unchecked Sendable {
 /// The positions of groups while leaders are asked about them. On the first lane.
 private final class LagQuestion: @unchecked Sendable {
     // @unchecked: carried through other lanes, touched on the first one.
-    var positions: [GroupPosition]
+    var positions: [GroupPosition] = []
     var pendingCount = 0
     var done: ([GroupPosition]) -> Void = { _ in }
-
-    init(_ positions: [GroupPosition]) { self.positions = positions }
 
     func take(_ found: ListOffsetsResponse.ListOffsetsPartitionResponse, for numbers: [Int]) {
         let records = UnreadRecordsField.readRecords(found.unknownTaggedFields)

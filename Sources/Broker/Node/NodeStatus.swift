@@ -55,9 +55,12 @@ extension BrokerNode {
 
 extension LaneStatus {
     fileprivate init(_ core: LaneCore) {
-        let logs = core.logs.all.filter { $0.partition != MetadataLog.partition }
+        var (count, byteCount) = (0, Int64(0))
+        for log in core.logs.all where log.partition != MetadataLog.partition {
+            count += 1
+            byteCount += log.byteCount
+        }
         self.init(
-            index: core.lane.index, partitionCount: logs.count,
-            byteCount: logs.reduce(0) { $0 + $1.byteCount }, counters: core.lane.counters)
+            index: core.lane.index, partitionCount: count, byteCount: byteCount, counters: core.lane.counters)
     }
 }

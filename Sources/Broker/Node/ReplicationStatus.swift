@@ -53,6 +53,8 @@ public struct ReplicationStatus: Sendable {
     /// The followers of the partitions that this node leads; those with the longest lags if there are more
     /// than `followerLimit`.
     public fileprivate(set) var followers: [FollowerLag] = []
+    /// Whether a partition that this node leads has more than one replica.
+    fileprivate var hasFollowers = false
 
     /// Bounds the size of a page of metrics.
     public static let followerLimit = 10_000
@@ -69,8 +71,9 @@ extension BrokerNode {
             let isSent = lanes.first.perform { first in
                 var status = ReplicationStatus()
                 first.core.countPartitions(ofTopic: topic, into: &status)
-                first.gatherFromAll { lane in
-                    lane.core.replicas.status(ofTopic: topic, now: lane.core.monotonicTime)
+                first.gatherFromAll { [hasFollowers = status.hasFollowers] lane in
+                    lane.core.replicas.status(
+                        ofTopic: topic, hasFollowers: hasFollowers, now: lane.core.monotonicTime)
                 } done: { answers in
                     for answer in answers {
                         status.offlineReplicaCount += answer.offlineReplicaCount
@@ -90,11 +93,14 @@ extension LaneCore {
     fileprivate func countPartitions(ofTopic name: String?, into status: inout ReplicationStatus) {
         let topics =
             name.map { name in metadata.topics[name].map { [$0] } ?? [] } ?? Array(metadata.topics.all)
+        let nodeID = nodeID
         for topic in topics {
             let minimum = topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
             for partition in topic.partitions {
                 status.cluster.count(partition, configuredMinimum: minimum)
-                if partition.leader == nodeID { status.led.count(partition, configuredMinimum: minimum) }
+                guard partition.leader == nodeID else { continue }
+                status.led.count(partition, configuredMinimum: minimum)
+                if partition.replicas.count > 1 { status.hasFollowers = true }
             }
         }
     }
@@ -102,8 +108,10 @@ extension LaneCore {
 
 extension ReplicaManager {
     fileprivate func status(
-        ofTopic topic: String?, now: Duration
+        ofTopic topic: String?, hasFollowers: Bool, now: Duration
     ) -> (offlineReplicaCount: Int, followers: [FollowerLag]) {
+        // Visiting each leader and its log costs several cache misses.
+        if !hasFollowers { return (offlineCount, []) }
         var followers: [FollowerLag] = []
         for leader in leaders where topic == nil || leader.partition.topic == topic {
             let endOffset = leader.log.writtenEndOffset

@@ -10,6 +10,9 @@ public enum ProcessResources {
 
     /// File descriptors that are open (/proc/self/fd).
     public static var openFileCount: Int {
+        // Since Linux 6.2 the size of the directory is their number; listing 10,000 takes milliseconds.
+        var status = stat()
+        if stat("/proc/self/fd", &status) == 0, status.st_size > 0 { return Int(status.st_size) }
         guard let directory = opendir("/proc/self/fd") else { return 0 }
         defer { closedir(directory) }
         // Beside the descriptors there are "." and "..", and the one by which the directory is read.
