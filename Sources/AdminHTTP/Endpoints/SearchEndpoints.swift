@@ -163,7 +163,8 @@ enum SearchEndpoints {
                     subject: RecordEndpoints.subject(place.partition), filter: filter.matches)
                 found += read.records.filter { $0.offset < place.bound }
                     .map { (place.partition.partition, $0) }
-                readCount += read.readCount
+                // The fetch may have records behind the end of the search.
+                readCount += min(read.readCount, Int(place.bound - place.next))
                 byteCount += frame.bytes.byteCount
                 places[index].next = min(read.nextOffset, place.bound)
                 places[index].isDone = read.nextOffset >= place.bound || read.nextOffset == place.next

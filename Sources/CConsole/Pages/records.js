@@ -53,11 +53,11 @@ export function recordsTab(view, content, topic) {
             field('Key contains', inputs.key, { isWide: true }),
             field('Value contains', inputs.value, { isWide: true }),
             field('Header', inputs.header, { isWide: true }), field('Partition', partition), field('Order', begin),
-            offsetPlace, momentPlace, h('button.primary', 'Search'), tail,
+            offsetPlace, momentPlace, h('button.primary', 'Search'), tail),
+        h('div.bar', field('Show values as', kind), schemaPlace,
             h('button.end', { type: 'button', onclick: async () => {
                 if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
-            } }, 'Write a record')),
-        h('div.bar', field('Show values as', kind), schemaPlace), summary, list);
+            } }, 'Write a record')), summary, list);
     schemaPlace.className = 'wide';
 
     const showControls = () => {
@@ -80,8 +80,14 @@ export function recordsTab(view, content, topic) {
 
     const filters = () => Object.fromEntries(Object.entries(inputs).map(([name, input]) => [name, input.value]));
     const hasFilter = () => Object.values(inputs).some((input) => input.value);
-    const read = (parameters) => view.get(api`/api/v1/storage/topics/${topic}/records`
-        + query({ partition: partition.value, ...filters(), limit: pageSize, ...parameters }));
+    const read = async (parameters) => {
+        const run = state.run;
+        const answer = await view.get(api`/api/v1/storage/topics/${topic}/records`
+            + query({ partition: partition.value, ...filters(), limit: pageSize, ...parameters }));
+        // The records of a search that was stopped or replaced meanwhile must not reach the list.
+        if (run !== state.run) throw new DOMException('The search has ended.', 'AbortError');
+        return answer;
+    };
     const places = (entries) => entries.map(([number, place]) => `${number}:${place}`).join(',');
 
     function finish(error) {
@@ -99,7 +105,6 @@ export function recordsTab(view, content, topic) {
         try {
             while (!state.isAtEnd && state.records.length < goal) {
                 await state.more();
-                if (run !== state.run) return;
                 draw();
             }
             finish();
@@ -169,6 +174,8 @@ export function recordsTab(view, content, topic) {
     // MARK: Live tail
 
     let ends = null;
+    // How many of the newest records the next request searches; null: all new ones.
+    let reach = null;
     let lastAsked = 0;
 
     function toggleTail(isOn = !state.isTailing) {
@@ -187,11 +194,11 @@ export function recordsTab(view, content, topic) {
 
     const follow = view.every(1, async () => {
         if (!state.isTailing) return;
-        const run = state.run;
         const from = ends && places(ends.map((place) => [place.partition, place.nextOffset]));
         // A search looks at all new records; without one the newest are enough.
-        const answer = await read({ from, last: from && hasFilter() ? null : tailSize, limit: tailSize });
-        if (run !== state.run) return;
+        const answer = await read({ from, last: from && hasFilter() ? reach : tailSize, limit: tailSize });
+        // A search that finds more than the list holds would fall further and further behind.
+        reach = answer.isAtEnd ? null : Math.min(Math.max(answer.readCount, 1), windows.search);
         const now = performance.now();
         const sum = (entries) => entries.reduce((total, place) => total + place.endOffset, 0);
         if (ends) state.rate = (sum(answer.partitions) - sum(ends)) / (now - lastAsked) * 1000;

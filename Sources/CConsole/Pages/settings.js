@@ -37,7 +37,7 @@ export function settingsTable(view, content, path, { canChange = false, effect }
             && (!source.value || setting.source === source.value
                 || (source.value === 'set' && setting.source !== 'DEFAULT')));
         show(list, table([
-            { name: 'Setting', cell: (setting) => [h('code', setting.name),
+            { name: 'Setting', className: 'whole', cell: (setting) => [h('code', setting.name),
                 setting.meaning && h('small', setting.meaning.replaceAll('`', ''))] },
             { name: 'Value', className: 'value', cell: (setting) => setting.isSensitive
                 ? h('span.quiet', 'hidden')
@@ -72,7 +72,7 @@ export function settingsTable(view, content, path, { canChange = false, effect }
                 if (isDone) { close(); load(); }
             };
             return h('form.fields', { onsubmit: (event) => { event.preventDefault(); save(value.value); } },
-                setting.meaning && h('p.quiet', setting.meaning),
+                setting.meaning && h('p.quiet', setting.meaning.replaceAll('`', '')),
                 field('Value, with a unit if you like: 7d, 10 GiB', value),
                 h('div.actions',
                     setting.source === 'TOPIC' && h('button', { type: 'button', onclick: () => save(null) },

@@ -13,7 +13,7 @@ const rowsOfPage = 100;
 
 // When retention deletes something next: by time, or by size.
 function deletion(next) {
-    if (!next) return 'never';
+    if (!next) return 'none';
     if (next.time == null) return `after ${bytes(next.remainingBytes)} more`;
     return next.time <= Date.now() ? 'now' : time(next.time, true);
 }
@@ -90,7 +90,7 @@ export function topicsPage(view) {
 }
 
 const deletionOf = (topic, next) => next
-    ? [deletion(next), h('small', `${bytes(next.sizeBytes)} of partition ${next.partition}`)] : 'never';
+    ? [deletion(next), h('small', `${bytes(next.sizeBytes)} of partition ${next.partition}`)] : 'none';
 
 function createTopic() {
     dialog('Create a topic', (close) => {
@@ -99,7 +99,14 @@ function createTopic() {
         const partitions = h('input', { type: 'number', min: 1, placeholder: 'default of the cluster' });
         const replicas = h('input', { type: 'number', min: 1, placeholder: 'default of the cluster' });
         const retention = h('input', { placeholder: '7d, 12h, -1 for ever' });
-        const failure = h('div');
+        const [effect, failure] = [h('p.quiet'), h('div')];
+        const counted = (input, word) => input.value
+            ? plural(Number(input.value), word) : `the default number of ${word}s`;
+        name.oninput = partitions.oninput = replicas.oninput = retention.oninput = () => show(effect,
+            'Creates ', data(name.value || 'a topic'), ` with ${counted(partitions, 'partition')} and `
+            + `${counted(replicas, 'replica')}. Records are kept for `,
+            data(retention.value === '-1' ? 'ever' : retention.value || 'the default time'), '.');
+        name.oninput();
         const submit = async (event) => {
             event.preventDefault();
             const number = (input) => input.value ? Number(input.value) : undefined;
@@ -117,7 +124,7 @@ function createTopic() {
         };
         return h('form.fields', { onsubmit: submit },
             field('Name', name), field('Partitions', partitions), field('Replicas', replicas),
-            field('Keep records for', retention), failure,
+            field('Keep records for', retention), effect, failure,
             h('div.actions', h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
                 h('button.primary', 'Create')));
     });
@@ -171,14 +178,15 @@ function partitionsTab(view, content, name) {
                 partition.partition) },
                 { name: 'Leader', cell: (partition) => partition.leader < 0 ? tag('none', 'error')
                     : h('a', { href: api`#/brokers/${partition.leader}` }, `broker ${partition.leader}`) },
-                { name: 'Replicas', cell: (partition) => partition.replicas.map((id, index) => [index > 0 && ', ',
-                    partition.isr.includes(id) ? id : tag(`${id} not in sync`, 'warning')]) },
-                { name: 'Offsets', isNumber: true, cell: (partition) =>
-                    `${count(partition.logStartOffset)} to ${count(partition.logEndOffset)}` },
+                { name: 'Replicas on', cell: (partition) => partition.replicas.map((id, index) => [
+                    index > 0 ? ', ' : 'broker ', partition.isr.includes(id) ? id : tag(`${id} not in sync`, 'warning')]) },
+                { name: 'Offsets', isNumber: true, cell: (partition) => partition.logEndOffset == null ? '–'
+                    : partition.logEndOffset === partition.logStartOffset ? 'empty'
+                        : `${count(partition.logStartOffset)} to ${count(partition.logEndOffset - 1)}` },
                 { name: 'Size', isNumber: true, cell: (partition) => bytes(partition.sizeBytes) },
                 { name: 'Next deletion', cell: (partition) => partition.nextDeletion
                     ? [deletion(partition.nextDeletion), h('small', 'up to offset '
-                        + count(partition.nextDeletion.lastOffset))] : 'never' },
+                        + count(partition.nextDeletion.lastOffset))] : 'none' },
             ], partitions, { label: 'Partitions' }));
         last = now;
     });
@@ -201,12 +209,23 @@ function nextDeletion(name, next) {
 
 // What a new retention time or size deletes at once.
 async function effectOnRetention(name, changes) {
-    const milliseconds = Number(changes.find((change) => change.name === 'retention.ms')?.to ?? NaN);
-    if (!(milliseconds >= 0)) return null;
+    const change = changes.find((one) => one.name === 'retention.ms' || one.name === 'retention.bytes');
+    if (!change) return null;
+    if (change.to == null) return 'If the default is lower, records above it are deleted within minutes.';
+    const [limit, isTime] = [Number(change.to), change.name === 'retention.ms'];
+    if (!(limit >= 0)) return null;
     const { partitions } = await call('GET', api`/api/v1/storage/usage/${name}`);
-    const gone = partitions.map((partition) => partition.nextDeletion)
-        .filter((next) => next && next.newestTimestamp + milliseconds < Date.now());
-    if (gone.length === 0) return `No segment is older than ${duration(milliseconds)}: nothing is deleted now.`;
+    // Without a limit so far the broker names no segment, so its age and size are not known here.
+    if (partitions.some((one) => !one.nextDeletion && one.sizeBytes > (isTime ? 0 : limit))) {
+        return `Unless the topic is only compacted, segments ${isTime ? `older than ${duration(limit)}`
+            : `above ${bytes(limit)} in a partition`} are deleted within minutes. This cannot be undone.`;
+    }
+    const gone = partitions.filter(({ nextDeletion: next, sizeBytes }) => next
+        && (isTime ? next.newestTimestamp + limit < Date.now() : sizeBytes - next.sizeBytes >= limit))
+        .map((partition) => partition.nextDeletion);
+    if (gone.length === 0) {
+        return `No segment is ${isTime ? `older than ${duration(limit)}` : 'above the limit'}: nothing is deleted now.`;
+    }
     const size = gone.reduce((total, next) => total + next.sizeBytes, 0);
     return `Deletes the oldest segments of ${plural(gone.length, 'partition')} within minutes: at least `
         + `${bytes(size)}. This cannot be undone.`;

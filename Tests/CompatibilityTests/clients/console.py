@@ -13,6 +13,7 @@ import time
 import traceback
 import urllib.request
 
+from brokers import wait_for
 from browser import Browser
 from confluent_kafka.admin import (
     AclBinding, AclOperation, AclPermissionType, AdminClient, NewTopic, ResourcePatternType, ResourceType,
@@ -59,8 +60,10 @@ def commit(address, group, topic, partition, offset, timestamp):
     deadline = time.monotonic() + 20
     while True:
         # FindCoordinator creates the topic of the coordinators.
-        request(address, 10, 0, text_field(group))
-        code = struct.unpack(">h", request(address, 8, 1, body)[-2:])[0]
+        found = request(address, 10, 0, text_field(group))
+        code, port = struct.unpack(">hi", found[:2] + found[-4:])
+        if code == 0:
+            code = struct.unpack(">h", request(f"{found[8:-4].decode()}:{port}", 8, 1, body)[-2:])[0]
         if code == 0:
             return
         assert code in (14, 15, 16) and time.monotonic() < deadline, f"not committed: error {code}"
@@ -71,6 +74,8 @@ def prepare(address):
     now = int(time.time() * 1000)
     ask(address, "/api/v1/metadata/topics", {
         "topicName": TOPIC, "numPartitions": 2, "config": {"retention.ms": str(6 * HOUR)}})
+    # Another broker may learn later that it leads a partition.
+    wait_for("the leaders", lambda: len(ask(address, f"/api/v1/storage/topics/{TOPIC}/records")["partitions"]) == 2)
     values = [f"order {number}" for number in range(40)]
     values[7] = json.dumps({"customer": MARKUP, "total": 12345678901234567890})
     values[8], values[9] = RIGHT_TO_LEFT, "x" * 1_000_000
@@ -276,6 +281,7 @@ def actions(person):
     person.click("Create topic")
     fill("Name", "shop.events")
     fill("Keep", "2d")
+    person.sees("of replicas. Records are kept for 2d.")
     person.click("Create")
     browser.wait("location.hash === '#/topics/shop.events'")
     person.click("Records")
