@@ -59,9 +59,9 @@ static inline size_t dmq_web_receive(char *bytes, size_t size, size_t count, voi
     return added;
 }
 
-// Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to `body`.
-// `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a file with
-// their certificates, or NULL.
+// Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to
+// `body`. `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
+// file with their certificates, or NULL.
 // Redirections are answers like others: credentials go nowhere else.
 static inline CURLcode dmq_web_ask(
     const char *url, const char *lines, const void *content, long content_count, const char *authorities,

@@ -78,6 +78,12 @@ struct EnduranceTests {
         try run("monitoring.py", rewrites ? ["--rewrite"] : [])
     }
 
+    @Test("a collector gets metrics, spans and the metrics of clients, and cannot delay the broker")
+    func telemetry() throws { try run("telemetry.py", []) }
+
+    @Test("the console shows every page of two brokers, searches, moves a partition and elects its leader")
+    func consolePages() throws { try run("console_pages.py", []) }
+
     @Test("leases and keys are linearizable while their three nodes are killed and paused")
     func coordination() throws { try run("coordination.py", ["--seconds", "12"]) }
 

@@ -211,6 +211,7 @@ let kafkaBrokerDefaults = kafkaDefaults(
     ssl.truststore.password -
     ssl.truststore.type JKS
     super.users
+    telemetry.max.bytes 1048576
     transaction.abort.timed.out.transaction.cleanup.interval.ms 10000
     transaction.max.timeout.ms 900000
     transaction.partition.verification.enable true

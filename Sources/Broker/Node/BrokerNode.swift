@@ -34,7 +34,7 @@ public final class BrokerNode: @unchecked Sendable {
     private let gaveUp: @Sendable () -> Void
     private let resolver: NameResolver
     /// Waits for the syncs of checkpoints and snapshots, so that no lane does.
-    private let checkpointer: WorkerThreads
+    private let checkpointer = WorkerThreads(limit: 1, name: "dmq-checkpoint")
     /// Recovers the logs of a node that has joined its cluster.
     private let joiner = WorkerThreads(limit: 1, name: "dmq-join")
     private var maintenance: [LaneMaintenance] = []
@@ -85,8 +85,6 @@ public final class BrokerNode: @unchecked Sendable {
         } catch {
             throw .directories(error)
         }
-        let checkpointer = WorkerThreads(limit: 1, name: "dmq-checkpoint")
-        self.checkpointer = checkpointer
         resolver = NameResolver()
         let copier = ReplicaCopier(timeSource: timeSource)
         let settings = NodeSettings(
