@@ -341,7 +341,7 @@ extension PartitionLog {
             }
             guard
                 let duplicate = try producers.check(
-                    header, origin: origin, verification: terms.verification)
+                    header, origin: origin, verification: terms.verification, logStartOffset: logStartOffset)
             else { return nil }
             return LogAppendResult(
                 firstOffset: duplicate.firstOffset, lastOffset: duplicate.lastOffset,

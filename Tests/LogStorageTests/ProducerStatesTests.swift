@@ -261,6 +261,23 @@ private let transactionCases: [CheckCase] = [
 
 @Suite("Producer states")
 struct ProducerStatesTests {
+    @Test("a producer goes on at a replica that has its marker, but not the deleted batches before it")
+    func markerWithoutBatches() throws {
+        var states = ProducerStates()
+        let start = Offset(2)
+        states.removeAll(endOffset: start)
+        try states.end(producer: 1, .commit)
+        let next = ProducerBatches.data(producer: 1, sequence: 2)
+        #expect(try states.check(next, origin: .client, logStartOffset: start) == nil)
+        // Nothing can be missing from a whole log, or before the first batch of an epoch.
+        #expect(throws: ProducerStateError.self) { try states.check(next, origin: .client) }
+        #expect(throws: ProducerStateError.self) {
+            try states.check(
+                ProducerBatches.data(producer: 1, epoch: 1, sequence: 2), origin: .client,
+                logStartOffset: start)
+        }
+    }
+
     @Test("check answers as Kafka does", arguments: sequenceCases + epochCases + transactionCases)
     fileprivate func check(_ example: CheckCase) throws {
         var states = ProducerStates()

@@ -27,6 +27,8 @@ public import RecordFormat
 ///     client       known     newer          0                     append, forgetting older batches
 ///     client       known     newer          not 0                 outOfOrderSequence
 ///     client       known     same           follows the last      append
+///     client       known by  same           any, in a log whose   append: its batches may have been
+///                  markers                  start was deleted     among the deleted records
 ///     client       known     same, no open  not after the last,   repeatedSequence
 ///                            transaction    transactional
 ///     client       known     same           anything else         outOfOrderSequence
@@ -130,13 +132,15 @@ public struct ProducerStates: Sendable {
     /// Changes nothing but what makes the `update` that follows fast; mutating, it is also spared a copy of
     /// the state.
     ///
-    /// - Parameter verification: whether the coordinator must have confirmed the transaction that the batch
-    ///   opens (KIP-890).
+    /// - Parameters:
+    ///   - verification: whether the coordinator must have confirmed the transaction that the batch opens
+    ///     (KIP-890).
+    ///   - logStartOffset: a replica that has read the log from there knows nothing of earlier batches.
     /// - Returns: nil when the batch is to be appended. Otherwise it was appended before, and this is what to
     ///   answer.
     public mutating func check(
         _ header: RecordBatchHeader, origin: AppendOrigin,
-        verification: TransactionVerification.Requirement = .none
+        verification: TransactionVerification.Requirement = .none, logStartOffset: Offset = .zero
     ) throws(ProducerStateError) -> AppendedBatch? {
         guard header.hasProducerID, origin.mayRefuse, !header.attributes.isControl else { return nil }
         let checksSequence = origin == .client
@@ -164,10 +168,13 @@ public struct ProducerStates: Sendable {
                 producerID: header.producerID, current: current, received: header.producerEpoch)
         }
         if checksSequence {
-            try checkVerifiedSequence(header, isKnown: entries[index].batchCount > 0)
-            try checkSequence(
-                header, current: current, last: entries[index].lastSequence,
-                isInTransaction: openFirstOffset != nil)
+            let hasBatches = entries[index].batchCount > 0
+            try checkVerifiedSequence(header, isKnown: hasBatches)
+            if hasBatches || header.producerEpoch != current || logStartOffset == .zero {
+                try checkSequence(
+                    header, current: current, last: entries[index].lastSequence,
+                    isInTransaction: openFirstOffset != nil)
+            }
         }
         if let openFirstOffset, !header.attributes.isTransactional {
             throw .invalidTransactionState(

@@ -23,8 +23,9 @@ struct ClusterSimulationTests {
         for seed in seeds where broken.count < 3 {
             let simulation = try ClusterSimulation(seed: seed, faults: faults)
             if let failure = simulation.run(faultMilliseconds: faultMilliseconds) {
-                broken.append(
-                    "seed \(seed): \(failure)\n\(simulation.trace.all.suffix(80).joined(separator: "\n"))")
+                // A seed that is replayed alone shows all that happened.
+                let lines = simulation.trace.all.suffix(seeds.count == 1 ? .max : 80)
+                broken.append("seed \(seed): \(failure)\n\(lines.joined(separator: "\n"))")
             }
             counts.acknowledged += simulation.history.acknowledgedCount
             counts.committed += simulation.history.committedCount
