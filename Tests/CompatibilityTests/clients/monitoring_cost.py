@@ -26,7 +26,7 @@ def cpu_seconds(broker):
 
 
 def create(cluster, names, partitions):
-    client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
+    client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     wait_for("all brokers", lambda: len(client.list_topics(timeout=PATIENCE_SECONDS).brokers) == len(cluster.brokers))
     for name in names:
         client.create_topics([admin.NewTopic(name, partitions, len(cluster.brokers))])[name].result(PATIENCE_SECONDS)
