@@ -11,8 +11,9 @@ public final class ReplicaManager {
     private let context: ReplicaContext
     private let newID: () -> UniqueID
     private var replicas = PartitionTable<State>()
-    /// Where requests found their replicas last, by the lowest byte of the partition's number.
-    private var hints = [Int](repeating: 0, count: Int(UInt8.max) + 1)
+    /// Where requests found their replicas last, by the lowest bits of the partition's number.
+    private var hints = [Int](repeating: 0, count: ReplicaManager.hintCount)
+    private static let hintCount = 1 << 11
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
     private var lastTick: Duration?
@@ -281,7 +282,7 @@ public final class ReplicaManager {
     // MARK: Requests
 
     private func requested(_ partition: TopicPartition) -> State? {
-        replicas.value(of: partition, hint: &hints[Int(UInt8(truncatingIfNeeded: partition.partition))])
+        replicas.value(of: partition, hint: &hints[Int(partition.partition) & (Self.hintCount - 1)])
     }
 
     /// The replica that leads `partition` here.

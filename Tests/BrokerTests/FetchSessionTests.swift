@@ -33,6 +33,23 @@ struct FetchSessionTests {
         #expect(try client.fetch(forgetting).isEmpty)
     }
 
+    @Test("Partitions take turns where a response has room for only one of them", arguments: [1, 3])
+    func turns(lanes: Int) throws {
+        let node = try TestNode(lanes: lanes, [("num.partitions", "3")])
+        let client = try node.client()
+        try client.metadata(["events"])
+        let all: [(Int32, Int64)] = [(0, 0), (1, 0), (2, 0)]
+        try client.send(BrokerClient.fetch("events", all, session: (0, 0)), version: 12)
+        let id = try client.fetched().0.sessionID
+        for (partition, _) in all { try client.produce("events", TestBatches.batch(), partition: partition) }
+        var served: [Int32] = []
+        for epoch: Int32 in 1...4 {
+            let parts = try client.fetch(BrokerClient.fetch("events", [], maxBytes: 1, session: (id, epoch)))
+            served += parts.filter { !$0.1.isEmpty }.map(\.0.partitionIndex)
+        }
+        #expect(served == [0, 1, 2, 0])
+    }
+
     @Test("Unknown sessions and wrong epochs are refused")
     func errors() throws {
         let node = try TestNode()

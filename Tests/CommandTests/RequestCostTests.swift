@@ -16,8 +16,8 @@ struct RequestCostTests {
         }
 
         private static let limits = [
-            Limit(request: "produce", allocations: 8.5, references: 270),
-            Limit(request: "fetch", allocations: 22.5, references: 500),
+            Limit(request: "produce", allocations: 6.5, references: 270),
+            Limit(request: "fetch", allocations: 12.5, references: 370),
         ]
 
         @Test("a server in its steady state allocates little, and counts few references")

@@ -205,6 +205,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         timer = nil
         isTimeUp = true
         switch state {
+        // A follower that had everything has been woken by any record since.
+        case .waiting where mayIdle: beginIdling()
         case .waiting: read()
         case .idle: answer()
         case .reading, .answered: break
