@@ -19,6 +19,7 @@ final class NodeConnection {
 
     /// - Returns: the answer, and the bytes that it was read from.
     /// - Throws: `unavailable` when the node does not answer in time or has ended the connection.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func ask<Request: RequestMessage>(
         _ request: Request, version: Int16
     ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {

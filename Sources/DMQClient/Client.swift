@@ -70,6 +70,7 @@ public final class Client: @unchecked Sendable {
     // MARK: Asking
 
     /// Runs `body` on the lane and waits for its completion, which it must call exactly once.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func perform<Value: Sendable>(
         _ body: @escaping @Sendable (ClientCore, @escaping (Result<Value, ClientError>) -> Void) -> Void
     ) async throws(ClientError) -> Value {

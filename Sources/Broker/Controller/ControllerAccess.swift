@@ -54,6 +54,7 @@ final class ControllerAccess: @unchecked Sendable {
     ///   - completion: called once, on `lane`, when all lanes of this node know what was committed, or
     ///     earlier
     ///     if `terms` have a time-out.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func submit<Command: ControllerCommand>(
         _ command: Command, _ terms: CommandTerms<Command> = CommandTerms(), for caller: Caller,
         on lane: Lane,
@@ -84,6 +85,7 @@ final class ControllerAccess: @unchecked Sendable {
     /// Sends a command of this broker's own to the active controller, on this node or another.
     ///
     /// - Parameter completion: called once, on `lane`, when all lanes of this node know what was committed.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func send<Command: BrokerCommand>(
         _ command: Command, on lane: Lane,
         completion: @escaping @Sendable (Result<Command.Outcome, CommandRefusal>) -> Void

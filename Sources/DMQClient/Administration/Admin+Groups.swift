@@ -84,6 +84,7 @@ extension Admin {
     }
 
     /// Sends a request to the coordinator of a group, and to the new one if the coordinator has changed.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func askCoordinator<Request: RequestMessage, Value: Sendable>(
         of group: String, _ request: Request,
         versions: ClosedRange<Int16> = Request.versions,

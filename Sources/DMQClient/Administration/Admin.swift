@@ -57,6 +57,7 @@ public struct Admin: Sendable {
 
     /// Sends a request and converts its response.
     /// - Parameter adapt: changes the request for the version that the broker supports.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func ask<Request: RequestMessage, Value: Sendable>(
         _ request: Request, to choice: BrokerChoice = .controller,
         versions: ClosedRange<Int16> = Request.versions,

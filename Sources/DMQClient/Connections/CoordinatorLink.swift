@@ -50,6 +50,7 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
     /// - Parameters:
     ///   - limits: how long; `connectMilliseconds` is not used.
     ///   - code: finds the error code of the whole response. Errors that do not pass are successes here.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func call<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16> = Request.versions,
         adapt: ((inout Request, Int16) -> Void)? = nil, limits: CallLimits = CallLimits(),
