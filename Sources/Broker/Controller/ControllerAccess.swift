@@ -11,10 +11,12 @@ internal import Transport
 /// | `send` | a command of this broker's own, decided by the active controller, wherever that is |
 /// | `perform` | anything else that needs this node's controller |
 final class ControllerAccess: @unchecked Sendable {
-    // @unchecked: `host` is touched on the first lane only.
+    // @unchecked: `host` and `seat` are touched on the first lane only.
 
     private let lanes: [Lane]
     private(set) var host: ControllerHost?
+    /// The seat of `host`, which each turn of the first lane uses.
+    private(set) var seat: QuorumSeat?
 
     /// How long a command of this broker's own looks for an active controller.
     private static let searchMilliseconds: Int64 = 10_000
@@ -25,12 +27,16 @@ final class ControllerAccess: @unchecked Sendable {
     init(_ lanes: [Lane]) { self.lanes = lanes }
 
     /// On the first lane.
-    func start(_ host: ControllerHost) { self.host = host }
+    func start(_ host: ControllerHost) {
+        self.host = host
+        seat = host.seat
+    }
 
     /// On the first lane, before its logs are closed.
     func stop() {
         host?.stop()
         host = nil
+        seat = nil
     }
 
     /// Calls `work` on the controller's lane; with nil, and possibly on the calling thread, if the node
@@ -48,6 +54,7 @@ final class ControllerAccess: @unchecked Sendable {
     ///   - completion: called once, on `lane`, when all lanes of this node know what was committed, or
     ///     earlier
     ///     if `terms` have a time-out.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func submit<Command: ControllerCommand>(
         _ command: Command, _ terms: CommandTerms<Command> = CommandTerms(), for caller: Caller,
         on lane: Lane,
@@ -78,6 +85,7 @@ final class ControllerAccess: @unchecked Sendable {
     /// Sends a command of this broker's own to the active controller, on this node or another.
     ///
     /// - Parameter completion: called once, on `lane`, when all lanes of this node know what was committed.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func send<Command: BrokerCommand>(
         _ command: Command, on lane: Lane,
         completion: @escaping @Sendable (Result<Command.Outcome, CommandRefusal>) -> Void

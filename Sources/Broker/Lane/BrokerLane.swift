@@ -19,7 +19,9 @@ final class BrokerLane: @unchecked Sendable {
     // node.
 
     let core: LaneCore
+    let index: Int
     unowned let siblings: BrokerLanes
+    let placement: PartitionPlacement
     let logLane: LogLane
     let controller: ControllerAccess
     /// Nil without an authorizer: every caller may do everything.
@@ -27,6 +29,8 @@ final class BrokerLane: @unchecked Sendable {
     /// Whether there is an authorizer, for requests that come often.
     let isAuthorizing: Bool
     let audit: AuditLog
+    /// Nil without a collector.
+    let telemetry: LaneTelemetry?
     /// Waits for the disk, so that the lane does not.
     let workers: WorkerThreads
     let encoder: ResponseEncoder
@@ -56,7 +60,7 @@ final class BrokerLane: @unchecked Sendable {
     /// The lane has its logs and follows the metadata.
     private(set) var hasBegun = false
     /// Fetches to read again once the turn has written its appends.
-    private var wokenFetches: [FetchOperation] = []
+    private var wokenFetches = Backlog<FetchOperation>()
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
 
@@ -68,16 +72,20 @@ final class BrokerLane: @unchecked Sendable {
         let copier: ReplicaCopier
         let workers: WorkerThreads
         var throttles = ReplicationThrottles()
+        var telemetry: NodeTelemetry?
     }
 
     init(_ core: LaneCore, logLane: LogLane, siblings: BrokerLanes, _ shared: Shared) {
         self.core = core
         self.logLane = logLane
         self.siblings = siblings
+        placement = siblings.placement
+        index = core.lane.index
         controller = shared.controller
         accessPolicy = shared.accessPolicy
         isAuthorizing = shared.accessPolicy != nil
         audit = AuditLog(core.logger, core.configuration.auditSink)
+        telemetry = shared.telemetry.map { LaneTelemetry($0, core.settings) }
         workers = shared.workers
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
@@ -101,8 +109,6 @@ final class BrokerLane: @unchecked Sendable {
         }
     }
 
-    var index: Int { core.lane.index }
-
     /// Does work that waits for a disk on another thread, or here if none is available, and hands the result
     /// to `then` on this lane.
     func awaitDisk<Value: Sendable>(
@@ -122,7 +128,7 @@ final class BrokerLane: @unchecked Sendable {
             pacer.endTurn()
             runWokenFetches()
             messenger.endTurn()
-            if index == 0 { controller.host?.seat.updateTimer() }
+            if index == 0 { controller.seat?.updateTimer() }
         }
         try core.lane.attach(logLane.queue) { [unowned self] in
             logLane.poll(waitNanoseconds: 0)
@@ -159,6 +165,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Begins with the metadata by which the lane's logs were recovered.
     func begin(_ image: MetadataImage) {
         core.begin(image)
+        telemetry?.updateSubscriptions(core)
         updateSettings()
         updateBrokers()
         for topic in image.topics.all { applyAll(topic) }
@@ -197,6 +204,7 @@ final class BrokerLane: @unchecked Sendable {
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }
+        if resources.contains(where: { $0.type == .clientMetrics }) { telemetry?.updateSubscriptions(core) }
         if !delta.changedBrokers.isEmpty { updateBrokers() }
         if !delta.coordination.isEmpty { for wait in coordinationWaits.all { wait.note(delta.coordination) } }
         for (id, deleted) in delta.deletedTopics {
@@ -319,10 +327,8 @@ final class BrokerLane: @unchecked Sendable {
     }
 
     private func runWokenFetches() {
-        if wokenFetches.isEmpty { return }
-        let woken = wokenFetches
-        wokenFetches.removeAll(keepingCapacity: true)
-        for fetch in woken { fetch.readAgain() }
+        // Fetches that are woken meanwhile have the next call.
+        for _ in 0..<wokenFetches.count { wokenFetches.removeFirst()?.readAgain() }
     }
 
     // MARK: Work of other threads
