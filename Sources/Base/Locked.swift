@@ -5,9 +5,9 @@ public final class Locked<Value: Sendable>: Sendable {
     @usableFromInline let mutex: Mutex<Value>
 
     #if DEBUG
-        // The mutex is a futex in code that the thread sanitizer does not instrument. An atomic, which it
-        // does see, tells it that what one holder did is done before the next one begins.
-        @usableFromInline let order = Atomic<Bool>(false)
+    // The mutex is a futex in code that the thread sanitizer does not instrument. An atomic, which it
+    // does see, tells it that what one holder did is done before the next one begins.
+    @usableFromInline let order = Atomic<Bool>(false)
     #endif
 
     @inlinable
@@ -21,8 +21,8 @@ public final class Locked<Value: Sendable>: Sendable {
     ) throws(Failure) -> Result {
         try mutex.withLock { value throws(Failure) in
             #if DEBUG
-                _ = order.load(ordering: .acquiring)
-                defer { order.store(true, ordering: .releasing) }
+            _ = order.load(ordering: .acquiring)
+            defer { order.store(true, ordering: .releasing) }
             #endif
             return try body(&value)
         }
@@ -35,7 +35,7 @@ public final class HandLock: Sendable {
     @usableFromInline let mutex = Mutex<Void>(())
 
     #if DEBUG
-        @usableFromInline let order = Atomic<Bool>(false)
+    @usableFromInline let order = Atomic<Bool>(false)
     #endif
 
     /// Nobody holds it.
@@ -47,7 +47,7 @@ public final class HandLock: Sendable {
     public func acquire() {
         mutex._unsafeLock()
         #if DEBUG
-            _ = order.load(ordering: .acquiring)
+        _ = order.load(ordering: .acquiring)
         #endif
     }
 
@@ -57,7 +57,7 @@ public final class HandLock: Sendable {
     public func tryAcquire() -> Bool {
         guard mutex._unsafeTryLock() else { return false }
         #if DEBUG
-            _ = order.load(ordering: .acquiring)
+        _ = order.load(ordering: .acquiring)
         #endif
         return true
     }
@@ -66,7 +66,7 @@ public final class HandLock: Sendable {
     @inlinable
     public func release() {
         #if DEBUG
-            order.store(true, ordering: .releasing)
+        order.store(true, ordering: .releasing)
         #endif
         mutex._unsafeUnlock()
     }
