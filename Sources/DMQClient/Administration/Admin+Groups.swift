@@ -84,6 +84,7 @@ extension Admin {
     }
 
     /// Sends a request to the coordinator of a group, and to the new one if the coordinator has changed.
+    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
     func askCoordinator<Request: RequestMessage, Value: Sendable>(
         of group: String, _ request: Request,
         versions: ClosedRange<Int16> = Request.versions,
@@ -236,6 +237,15 @@ extension Admin {
         let _: Bool = try await askCoordinator(
             of: id, DeleteGroupsRequest(groupsNames: [id]),
             code: { $0.results.first?.errorCode ?? .unknownServerError }, { _, _ in true })
+    }
+
+    /// Removes a static member from a group, so that the others get its partitions before its session ends.
+    public func removeMember(instanceID: String, from group: String) async throws(ClientError) {
+        let _: Bool = try await askCoordinator(
+            of: group, LeaveGroupRequest(groupID: group, members: [.init(groupInstanceID: instanceID)]),
+            versions: 3...LeaveGroupRequest.versions.upperBound,
+            code: { $0.errorCode == .none ? $0.members.first?.errorCode ?? .none : $0.errorCode },
+            { _, _ in true })
     }
 
     // MARK: Offsets
