@@ -94,6 +94,23 @@ import Testing
         #expect(fixture.sink.lines(containing: "broker not registered", "in use").count == 1)
     }
 
+    @Test("A broker whose registration is replaced before it has seen it in the metadata registers again")
+    func replacedWhileLearning() throws {
+        let fixture = try LaneFixture()
+        let controller = FakeController()
+        let membership = BrokerMembership(fixture.core, controller)
+        membership.join(registration) { _ in }
+        try controller.register(epoch: 43)
+        membership.metadataMoved()
+        controller.heartbeat = .failure(CommandRefusal(.staleBrokerEpoch, "another epoch"))
+        controller.registration = .success(.init(epoch: 44))
+        fixture.advance(milliseconds: 2_000)
+        #expect(controller.sent == ["register", "heartbeat 42 fenced", "register"])
+        try controller.register(epoch: 44)
+        membership.metadataMoved()
+        #expect(membership.state == .recovering)
+    }
+
     /// A broker that has served and asks for its controlled shutdown.
     private func leaving(
         _ fixture: LaneFixture, _ controller: FakeController, _ left: @escaping () -> Void

@@ -12,7 +12,7 @@ internal import Transport
 /// | --- | --- | --- |
 /// | single | the only node, or a controller without a broker | `join` or `continueWithOthers` |
 /// | registering | asks the controller for an epoch | the controller grants one |
-/// | learning | waits for the metadata that include the registration | they arrive |
+/// | learning | waits for the metadata that include the registration | they arrive, or it is replaced |
 /// | recovering | recovers its logs; sends heartbeats that ask to stay fenced | `serve` |
 /// | serving | sends heartbeats; the controller unfences it | `leave` |
 /// | leaving | hands over the partitions that it leads | the controller permits it, or time is up |
@@ -126,13 +126,12 @@ final class BrokerMembership {
     }
 
     private func sendHeartbeat() {
-        guard state == .recovering || state == .serving || state == .leaving, !awaitsHeartbeatAnswer else {
-            return
-        }
+        let isStarting = state == .learning || state == .recovering
+        guard isStarting || state == .serving || state == .leaving, !awaitsHeartbeatAnswer else { return }
         awaitsHeartbeatAnswer = true
         var heartbeat = BrokerHeartbeat(
             brokerID: core.nodeID, brokerEpoch: epoch, metadataOffset: client.committedOffset,
-            wantsFence: state == .recovering, wantsShutDown: state == .leaving)
+            wantsFence: isStarting, wantsShutDown: state == .leaving)
         let failures = core.directoryIDs { $0.failure != nil }
         heartbeat.offlineDirectories = failures
         heartbeat.cordonedDirectories = core.directoryIDs { core.logs.cordonedPaths.contains($0.path) }
@@ -160,8 +159,9 @@ final class BrokerMembership {
         case .failure(let refusal):
             switch refusal.code {
             case .staleBrokerEpoch, .brokerIDNotRegistered:
-                // Unregistered, or replaced by another registration with this ID.
-                if state == .serving { return register() }
+                // Unregistered, or replaced by another registration with this ID, such as a late one of the
+                // process before. A broker that recovers its logs finds out when it serves.
+                if state == .serving || state == .learning { return register() }
             case .notController: break
             default:
                 core.logger.log(
