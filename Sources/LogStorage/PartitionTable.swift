@@ -12,7 +12,7 @@ public struct PartitionTable<Value>: Sequence {
 
     public var count: Int { entries.count }
     public var isEmpty: Bool { entries.isEmpty }
-    public var values: some RandomAccessCollection<Value> { entries.lazy.map(\.value) }
+    @inlinable public var values: some RandomAccessCollection<Value> { entries.lazy.map { $0.value } }
 
     /// The entries in their order.
     public func makeIterator() -> IndexingIterator<[(key: TopicPartition, value: Value)]> {

@@ -217,9 +217,9 @@ public struct SwiftWriter {
 
     /// The operator that the compiler would derive cannot be given attributes.
     private mutating func equality(_ properties: [String]) {
-        function("public static func == (left: Self, right: Self) -> Bool") { writer in
+        function("public static func == (lhs: Self, rhs: Self) -> Bool") { writer in
             for name in properties {
-                writer.statement("return false", if: "left.\(name) != right.\(name)")
+                writer.statement("return false", if: "lhs.\(name) != rhs.\(name)")
             }
             writer.add("return true")
         }

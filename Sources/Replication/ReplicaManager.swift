@@ -76,8 +76,11 @@ public final class ReplicaManager {
 
     /// Replicas whose logs could not be opened or whose log directories have failed.
     public var offlineCount: Int {
-        replicas.values.reduce(0) { count, state in
+        // Each scrape of metrics asks, and a look at a log costs several cache misses.
+        let isHealthy = logs.store.directories.allSatisfy { $0.directory.failure == nil }
+        return replicas.values.reduce(0) { count, state in
             switch state {
+            case .leader where isHealthy, .follower where isHealthy: count
             case .leader(let leader): count + (leader.log.directory.failure == nil ? 0 : 1)
             case .follower(let follower): count + (follower.log.directory.failure == nil ? 0 : 1)
             case .offline: count + 1

@@ -97,13 +97,13 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.v3AndBelowTransactionalID != right.v3AndBelowTransactionalID { return false }
-        if left.v3AndBelowProducerID != right.v3AndBelowProducerID { return false }
-        if left.v3AndBelowProducerEpoch != right.v3AndBelowProducerEpoch { return false }
-        if left.v3AndBelowTopics != right.v3AndBelowTopics { return false }
-        if left.transactions != right.transactions { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.v3AndBelowTransactionalID != rhs.v3AndBelowTransactionalID { return false }
+        if lhs.v3AndBelowProducerID != rhs.v3AndBelowProducerID { return false }
+        if lhs.v3AndBelowProducerEpoch != rhs.v3AndBelowProducerEpoch { return false }
+        if lhs.v3AndBelowTopics != rhs.v3AndBelowTopics { return false }
+        if lhs.transactions != rhs.transactions { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -165,13 +165,13 @@ public struct AddPartitionsToTxnRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.transactionalID != right.transactionalID { return false }
-            if left.producerID != right.producerID { return false }
-            if left.producerEpoch != right.producerEpoch { return false }
-            if left.verifyOnly != right.verifyOnly { return false }
-            if left.topics != right.topics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.transactionalID != rhs.transactionalID { return false }
+            if lhs.producerID != rhs.producerID { return false }
+            if lhs.producerEpoch != rhs.producerEpoch { return false }
+            if lhs.verifyOnly != rhs.verifyOnly { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -289,12 +289,12 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.resultsByTopicV3AndBelow != right.resultsByTopicV3AndBelow { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.resultsByTransaction != right.resultsByTransaction { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.resultsByTopicV3AndBelow != rhs.resultsByTopicV3AndBelow { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.resultsByTransaction != rhs.resultsByTransaction { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -335,10 +335,10 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.transactionalID != right.transactionalID { return false }
-            if left.topicResults != right.topicResults { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.transactionalID != rhs.transactionalID { return false }
+            if lhs.topicResults != rhs.topicResults { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -384,10 +384,10 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.resultsByPartition != right.resultsByPartition { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.resultsByPartition != rhs.resultsByPartition { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -51,10 +51,10 @@ public struct AlterClientQuotasRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.entries != right.entries { return false }
-        if left.validateOnly != right.validateOnly { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.entries != rhs.entries { return false }
+        if lhs.validateOnly != rhs.validateOnly { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -99,10 +99,10 @@ public struct AlterClientQuotasRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.entity != right.entity { return false }
-            if left.ops != right.ops { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.entity != rhs.entity { return false }
+            if lhs.ops != rhs.ops { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -244,10 +244,10 @@ public struct AlterClientQuotasResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.entries != right.entries { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.entries != rhs.entries { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -299,11 +299,11 @@ public struct AlterClientQuotasResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.entity != right.entity { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.entity != rhs.entity { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

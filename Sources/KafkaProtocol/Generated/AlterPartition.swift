@@ -55,11 +55,11 @@ public struct AlterPartitionRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.brokerID != right.brokerID { return false }
-        if left.brokerEpoch != right.brokerEpoch { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.brokerID != rhs.brokerID { return false }
+        if lhs.brokerEpoch != rhs.brokerEpoch { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -109,11 +109,11 @@ public struct AlterPartitionRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -199,14 +199,14 @@ public struct AlterPartitionRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.leaderEpoch != right.leaderEpoch { return false }
-            if left.newInSyncReplicas != right.newInSyncReplicas { return false }
-            if left.newInSyncReplicasWithEpochs != right.newInSyncReplicasWithEpochs { return false }
-            if left.leaderRecoveryState != right.leaderRecoveryState { return false }
-            if left.partitionEpoch != right.partitionEpoch { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.leaderEpoch != rhs.leaderEpoch { return false }
+            if lhs.newInSyncReplicas != rhs.newInSyncReplicas { return false }
+            if lhs.newInSyncReplicasWithEpochs != rhs.newInSyncReplicasWithEpochs { return false }
+            if lhs.leaderRecoveryState != rhs.leaderRecoveryState { return false }
+            if lhs.partitionEpoch != rhs.partitionEpoch { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -299,11 +299,11 @@ public struct AlterPartitionResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -353,11 +353,11 @@ public struct AlterPartitionResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

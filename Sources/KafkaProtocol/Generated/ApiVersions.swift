@@ -164,15 +164,15 @@ public struct APIVersionsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.apiKeys != right.apiKeys { return false }
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.supportedFeatures != right.supportedFeatures { return false }
-        if left.finalizedFeaturesEpoch != right.finalizedFeaturesEpoch { return false }
-        if left.finalizedFeatures != right.finalizedFeatures { return false }
-        if left.zkMigrationReady != right.zkMigrationReady { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.apiKeys != rhs.apiKeys { return false }
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.supportedFeatures != rhs.supportedFeatures { return false }
+        if lhs.finalizedFeaturesEpoch != rhs.finalizedFeaturesEpoch { return false }
+        if lhs.finalizedFeatures != rhs.finalizedFeatures { return false }
+        if lhs.zkMigrationReady != rhs.zkMigrationReady { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

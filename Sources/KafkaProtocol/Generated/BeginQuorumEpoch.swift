@@ -68,12 +68,12 @@ public struct BeginQuorumEpochRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.clusterID != right.clusterID { return false }
-        if left.voterID != right.voterID { return false }
-        if left.topics != right.topics { return false }
-        if left.leaderEndpoints != right.leaderEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.voterID != rhs.voterID { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.leaderEndpoints != rhs.leaderEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -118,10 +118,10 @@ public struct BeginQuorumEpochRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -296,11 +296,11 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.topics != right.topics { return false }
-        if left.nodeEndpoints != right.nodeEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.nodeEndpoints != rhs.nodeEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -345,10 +345,10 @@ public struct BeginQuorumEpochResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -103,17 +103,17 @@ public struct BrokerRegistrationRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.brokerID != right.brokerID { return false }
-        if left.clusterID != right.clusterID { return false }
-        if left.incarnationID != right.incarnationID { return false }
-        if left.listeners != right.listeners { return false }
-        if left.features != right.features { return false }
-        if left.rack != right.rack { return false }
-        if left.isMigratingZkBroker != right.isMigratingZkBroker { return false }
-        if left.logDirs != right.logDirs { return false }
-        if left.previousBrokerEpoch != right.previousBrokerEpoch { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.brokerID != rhs.brokerID { return false }
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.incarnationID != rhs.incarnationID { return false }
+        if lhs.listeners != rhs.listeners { return false }
+        if lhs.features != rhs.features { return false }
+        if lhs.rack != rhs.rack { return false }
+        if lhs.isMigratingZkBroker != rhs.isMigratingZkBroker { return false }
+        if lhs.logDirs != rhs.logDirs { return false }
+        if lhs.previousBrokerEpoch != rhs.previousBrokerEpoch { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -112,18 +112,18 @@ public struct ConsumerGroupHeartbeatRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.memberEpoch != right.memberEpoch { return false }
-        if left.instanceID != right.instanceID { return false }
-        if left.rackID != right.rackID { return false }
-        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
-        if left.subscribedTopicNames != right.subscribedTopicNames { return false }
-        if left.subscribedTopicRegex != right.subscribedTopicRegex { return false }
-        if left.serverAssignor != right.serverAssignor { return false }
-        if left.topicPartitions != right.topicPartitions { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.memberEpoch != rhs.memberEpoch { return false }
+        if lhs.instanceID != rhs.instanceID { return false }
+        if lhs.rackID != rhs.rackID { return false }
+        if lhs.rebalanceTimeoutMilliseconds != rhs.rebalanceTimeoutMilliseconds { return false }
+        if lhs.subscribedTopicNames != rhs.subscribedTopicNames { return false }
+        if lhs.subscribedTopicRegex != rhs.subscribedTopicRegex { return false }
+        if lhs.serverAssignor != rhs.serverAssignor { return false }
+        if lhs.topicPartitions != rhs.topicPartitions { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -272,9 +272,9 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicPartitions != right.topicPartitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicPartitions != rhs.topicPartitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

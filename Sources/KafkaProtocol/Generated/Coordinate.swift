@@ -205,17 +205,17 @@ public struct CoordinateResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.sessions != right.sessions { return false }
-        if left.leases != right.leases { return false }
-        if left.keys != right.keys { return false }
-        if left.lastVersion != right.lastVersion { return false }
-        if left.count != right.count { return false }
-        if left.isComplete != right.isComplete { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.sessions != rhs.sessions { return false }
+        if lhs.leases != rhs.leases { return false }
+        if lhs.keys != rhs.keys { return false }
+        if lhs.lastVersion != rhs.lastVersion { return false }
+        if lhs.count != rhs.count { return false }
+        if lhs.isComplete != rhs.isComplete { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -79,12 +79,12 @@ public struct CreateDelegationTokenRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.ownerPrincipalType != right.ownerPrincipalType { return false }
-        if left.ownerPrincipalName != right.ownerPrincipalName { return false }
-        if left.renewers != right.renewers { return false }
-        if left.maxLifetimeMilliseconds != right.maxLifetimeMilliseconds { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.ownerPrincipalType != rhs.ownerPrincipalType { return false }
+        if lhs.ownerPrincipalName != rhs.ownerPrincipalName { return false }
+        if lhs.renewers != rhs.renewers { return false }
+        if lhs.maxLifetimeMilliseconds != rhs.maxLifetimeMilliseconds { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

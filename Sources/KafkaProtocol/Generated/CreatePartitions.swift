@@ -58,11 +58,11 @@ public struct CreatePartitionsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
-        if left.validateOnly != right.validateOnly { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.timeoutMilliseconds != rhs.timeoutMilliseconds { return false }
+        if lhs.validateOnly != rhs.validateOnly { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -114,11 +114,11 @@ public struct CreatePartitionsRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.count != right.count { return false }
-            if left.assignments != right.assignments { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.count != rhs.count { return false }
+            if lhs.assignments != rhs.assignments { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -205,10 +205,10 @@ public struct CreatePartitionsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.results != right.results { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.results != rhs.results { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

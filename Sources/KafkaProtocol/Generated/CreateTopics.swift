@@ -65,11 +65,11 @@ public struct CreateTopicsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
-        if left.validateOnly != right.validateOnly { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.timeoutMilliseconds != rhs.timeoutMilliseconds { return false }
+        if lhs.validateOnly != rhs.validateOnly { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -135,13 +135,13 @@ public struct CreateTopicsRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.numPartitions != right.numPartitions { return false }
-            if left.replicationFactor != right.replicationFactor { return false }
-            if left.assignments != right.assignments { return false }
-            if left.configs != right.configs { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.numPartitions != rhs.numPartitions { return false }
+            if lhs.replicationFactor != rhs.replicationFactor { return false }
+            if lhs.assignments != rhs.assignments { return false }
+            if lhs.configs != rhs.configs { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -278,10 +278,10 @@ public struct CreateTopicsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -382,16 +382,16 @@ public struct CreateTopicsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.topicID != right.topicID { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.topicConfigErrorCode != right.topicConfigErrorCode { return false }
-            if left.numPartitions != right.numPartitions { return false }
-            if left.replicationFactor != right.replicationFactor { return false }
-            if left.configs != right.configs { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.topicConfigErrorCode != rhs.topicConfigErrorCode { return false }
+            if lhs.numPartitions != rhs.numPartitions { return false }
+            if lhs.replicationFactor != rhs.replicationFactor { return false }
+            if lhs.configs != rhs.configs { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -65,11 +65,11 @@ public struct DeleteTopicsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topicNames != right.topicNames { return false }
-        if left.topics != right.topics { return false }
-        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topicNames != rhs.topicNames { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.timeoutMilliseconds != rhs.timeoutMilliseconds { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -160,10 +160,10 @@ public struct DeleteTopicsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.responses != right.responses { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.responses != rhs.responses { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

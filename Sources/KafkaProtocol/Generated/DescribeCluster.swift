@@ -155,16 +155,16 @@ public struct DescribeClusterResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.endpointType != right.endpointType { return false }
-        if left.clusterID != right.clusterID { return false }
-        if left.controllerID != right.controllerID { return false }
-        if left.brokers != right.brokers { return false }
-        if left.clusterAuthorizedOperations != right.clusterAuthorizedOperations { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.endpointType != rhs.endpointType { return false }
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.controllerID != rhs.controllerID { return false }
+        if lhs.brokers != rhs.brokers { return false }
+        if lhs.clusterAuthorizedOperations != rhs.clusterAuthorizedOperations { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

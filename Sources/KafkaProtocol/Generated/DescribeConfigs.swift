@@ -68,11 +68,11 @@ public struct DescribeConfigsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.resources != right.resources { return false }
-        if left.includeSynonyms != right.includeSynonyms { return false }
-        if left.includeDocumentation != right.includeDocumentation { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.resources != rhs.resources { return false }
+        if lhs.includeSynonyms != rhs.includeSynonyms { return false }
+        if lhs.includeDocumentation != rhs.includeDocumentation { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -172,10 +172,10 @@ public struct DescribeConfigsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.results != right.results { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.results != rhs.results { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -241,13 +241,13 @@ public struct DescribeConfigsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.resourceType != right.resourceType { return false }
-            if left.resourceName != right.resourceName { return false }
-            if left.configs != right.configs { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.resourceType != rhs.resourceType { return false }
+            if lhs.resourceName != rhs.resourceName { return false }
+            if lhs.configs != rhs.configs { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -348,17 +348,17 @@ public struct DescribeConfigsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.value != right.value { return false }
-            if left.readOnly != right.readOnly { return false }
-            if left.isDefault != right.isDefault { return false }
-            if left.configSource != right.configSource { return false }
-            if left.isSensitive != right.isSensitive { return false }
-            if left.synonyms != right.synonyms { return false }
-            if left.configType != right.configType { return false }
-            if left.documentation != right.documentation { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.value != rhs.value { return false }
+            if lhs.readOnly != rhs.readOnly { return false }
+            if lhs.isDefault != rhs.isDefault { return false }
+            if lhs.configSource != rhs.configSource { return false }
+            if lhs.isSensitive != rhs.isSensitive { return false }
+            if lhs.synonyms != rhs.synonyms { return false }
+            if lhs.configType != rhs.configType { return false }
+            if lhs.documentation != rhs.documentation { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -44,9 +44,9 @@ public struct DescribeDelegationTokenRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.owners != right.owners { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.owners != rhs.owners { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -146,11 +146,11 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.tokens != right.tokens { return false }
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.tokens != rhs.tokens { return false }
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -261,18 +261,18 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.principalType != right.principalType { return false }
-            if left.principalName != right.principalName { return false }
-            if left.tokenRequesterPrincipalType != right.tokenRequesterPrincipalType { return false }
-            if left.tokenRequesterPrincipalName != right.tokenRequesterPrincipalName { return false }
-            if left.issueTimestamp != right.issueTimestamp { return false }
-            if left.expiryTimestamp != right.expiryTimestamp { return false }
-            if left.maxTimestamp != right.maxTimestamp { return false }
-            if left.tokenID != right.tokenID { return false }
-            if left.hmac != right.hmac { return false }
-            if left.renewers != right.renewers { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.principalType != rhs.principalType { return false }
+            if lhs.principalName != rhs.principalName { return false }
+            if lhs.tokenRequesterPrincipalType != rhs.tokenRequesterPrincipalType { return false }
+            if lhs.tokenRequesterPrincipalName != rhs.tokenRequesterPrincipalName { return false }
+            if lhs.issueTimestamp != rhs.issueTimestamp { return false }
+            if lhs.expiryTimestamp != rhs.expiryTimestamp { return false }
+            if lhs.maxTimestamp != rhs.maxTimestamp { return false }
+            if lhs.tokenID != rhs.tokenID { return false }
+            if lhs.hmac != rhs.hmac { return false }
+            if lhs.renewers != rhs.renewers { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -106,10 +106,10 @@ public struct DescribeGroupsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -206,16 +206,16 @@ public struct DescribeGroupsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.groupID != right.groupID { return false }
-            if left.groupState != right.groupState { return false }
-            if left.protocolType != right.protocolType { return false }
-            if left.protocolData != right.protocolData { return false }
-            if left.members != right.members { return false }
-            if left.authorizedOperations != right.authorizedOperations { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.groupState != rhs.groupState { return false }
+            if lhs.protocolType != rhs.protocolType { return false }
+            if lhs.protocolData != rhs.protocolData { return false }
+            if lhs.members != rhs.members { return false }
+            if lhs.authorizedOperations != rhs.authorizedOperations { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

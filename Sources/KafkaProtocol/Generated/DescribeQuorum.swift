@@ -42,9 +42,9 @@ public struct DescribeQuorumRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -85,10 +85,10 @@ public struct DescribeQuorumRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -187,12 +187,12 @@ public struct DescribeQuorumResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.topics != right.topics { return false }
-        if left.nodes != right.nodes { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.nodes != rhs.nodes { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -233,10 +233,10 @@ public struct DescribeQuorumResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -322,16 +322,16 @@ public struct DescribeQuorumResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.leaderID != right.leaderID { return false }
-            if left.leaderEpoch != right.leaderEpoch { return false }
-            if left.highWatermark != right.highWatermark { return false }
-            if left.currentVoters != right.currentVoters { return false }
-            if left.observers != right.observers { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.leaderID != rhs.leaderID { return false }
+            if lhs.leaderEpoch != rhs.leaderEpoch { return false }
+            if lhs.highWatermark != rhs.highWatermark { return false }
+            if lhs.currentVoters != rhs.currentVoters { return false }
+            if lhs.observers != rhs.observers { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -373,10 +373,10 @@ public struct DescribeQuorumResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.nodeID != right.nodeID { return false }
-            if left.listeners != right.listeners { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.nodeID != rhs.nodeID { return false }
+            if lhs.listeners != rhs.listeners { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -41,9 +41,9 @@ public struct DescribeShareGroupOffsetsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -84,10 +84,10 @@ public struct DescribeShareGroupOffsetsRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.groupID != right.groupID { return false }
-            if left.topics != right.topics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -173,10 +173,10 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -231,12 +231,12 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.groupID != right.groupID { return false }
-            if left.topics != right.topics { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -285,11 +285,11 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -55,11 +55,11 @@ public struct DescribeTopicPartitionsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.responsePartitionLimit != right.responsePartitionLimit { return false }
-        if left.cursor != right.cursor { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.responsePartitionLimit != rhs.responsePartitionLimit { return false }
+        if lhs.cursor != rhs.cursor { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -181,11 +181,11 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.topics != right.topics { return false }
-        if left.nextCursor != right.nextCursor { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.nextCursor != rhs.nextCursor { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -254,14 +254,14 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.name != right.name { return false }
-            if left.topicID != right.topicID { return false }
-            if left.isInternal != right.isInternal { return false }
-            if left.partitions != right.partitions { return false }
-            if left.topicAuthorizedOperations != right.topicAuthorizedOperations { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.name != rhs.name { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.isInternal != rhs.isInternal { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.topicAuthorizedOperations != rhs.topicAuthorizedOperations { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

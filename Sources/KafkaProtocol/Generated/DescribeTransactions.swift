@@ -84,10 +84,10 @@ public struct DescribeTransactionsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.transactionStates != right.transactionStates { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.transactionStates != rhs.transactionStates { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -170,18 +170,16 @@ public struct DescribeTransactionsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.transactionalID != right.transactionalID { return false }
-            if left.transactionState != right.transactionState { return false }
-            if left.transactionTimeoutMilliseconds != right.transactionTimeoutMilliseconds { return false }
-            if left.transactionStartTimeMilliseconds != right.transactionStartTimeMilliseconds {
-                return false
-            }
-            if left.producerID != right.producerID { return false }
-            if left.producerEpoch != right.producerEpoch { return false }
-            if left.topics != right.topics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.transactionalID != rhs.transactionalID { return false }
+            if lhs.transactionState != rhs.transactionState { return false }
+            if lhs.transactionTimeoutMilliseconds != rhs.transactionTimeoutMilliseconds { return false }
+            if lhs.transactionStartTimeMilliseconds != rhs.transactionStartTimeMilliseconds { return false }
+            if lhs.producerID != rhs.producerID { return false }
+            if lhs.producerEpoch != rhs.producerEpoch { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

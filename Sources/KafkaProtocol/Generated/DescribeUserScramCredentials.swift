@@ -40,9 +40,9 @@ public struct DescribeUserScramCredentialsRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.users != right.users { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.users != rhs.users { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -134,12 +134,12 @@ public struct DescribeUserScramCredentialsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.results != right.results { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.results != rhs.results { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -194,12 +194,12 @@ public struct DescribeUserScramCredentialsResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.user != right.user { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.credentialInfos != right.credentialInfos { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.user != rhs.user { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.credentialInfos != rhs.credentialInfos { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -64,11 +64,11 @@ public struct ElectLeadersRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.electionType != right.electionType { return false }
-        if left.topicPartitions != right.topicPartitions { return false }
-        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.electionType != rhs.electionType { return false }
+        if lhs.topicPartitions != rhs.topicPartitions { return false }
+        if lhs.timeoutMilliseconds != rhs.timeoutMilliseconds { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -174,11 +174,11 @@ public struct ElectLeadersResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.replicaElectionResults != right.replicaElectionResults { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.replicaElectionResults != rhs.replicaElectionResults { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -223,10 +223,10 @@ public struct ElectLeadersResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topic != right.topic { return false }
-            if left.partitionResult != right.partitionResult { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topic != rhs.topic { return false }
+            if lhs.partitionResult != rhs.partitionResult { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -62,11 +62,11 @@ public struct EndQuorumEpochRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.clusterID != right.clusterID { return false }
-        if left.topics != right.topics { return false }
-        if left.leaderEndpoints != right.leaderEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.leaderEndpoints != rhs.leaderEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -111,10 +111,10 @@ public struct EndQuorumEpochRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -183,13 +183,13 @@ public struct EndQuorumEpochRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.leaderID != right.leaderID { return false }
-            if left.leaderEpoch != right.leaderEpoch { return false }
-            if left.preferredSuccessors != right.preferredSuccessors { return false }
-            if left.preferredCandidates != right.preferredCandidates { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.leaderID != rhs.leaderID { return false }
+            if lhs.leaderEpoch != rhs.leaderEpoch { return false }
+            if lhs.preferredSuccessors != rhs.preferredSuccessors { return false }
+            if lhs.preferredCandidates != rhs.preferredCandidates { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -344,11 +344,11 @@ public struct EndQuorumEpochResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.topics != right.topics { return false }
-        if left.nodeEndpoints != right.nodeEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.nodeEndpoints != rhs.nodeEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -393,10 +393,10 @@ public struct EndQuorumEpochResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicName != right.topicName { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

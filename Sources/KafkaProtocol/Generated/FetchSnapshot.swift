@@ -75,12 +75,12 @@ public struct FetchSnapshotRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.clusterID != right.clusterID { return false }
-        if left.replicaID != right.replicaID { return false }
-        if left.maxBytes != right.maxBytes { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.replicaID != rhs.replicaID { return false }
+        if lhs.maxBytes != rhs.maxBytes { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -121,10 +121,10 @@ public struct FetchSnapshotRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -310,12 +310,12 @@ public struct FetchSnapshotResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.topics != right.topics { return false }
-        if left.nodeEndpoints != right.nodeEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.nodeEndpoints != rhs.nodeEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -356,10 +356,10 @@ public struct FetchSnapshotResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -180,15 +180,15 @@ public struct FindCoordinatorResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.nodeID != right.nodeID { return false }
-        if left.host != right.host { return false }
-        if left.port != right.port { return false }
-        if left.coordinators != right.coordinators { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.nodeID != rhs.nodeID { return false }
+        if lhs.host != rhs.host { return false }
+        if lhs.port != rhs.port { return false }
+        if lhs.coordinators != rhs.coordinators { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -99,16 +99,16 @@ public struct JoinGroupRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.sessionTimeoutMilliseconds != right.sessionTimeoutMilliseconds { return false }
-        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
-        if left.memberID != right.memberID { return false }
-        if left.groupInstanceID != right.groupInstanceID { return false }
-        if left.protocolType != right.protocolType { return false }
-        if left.protocols != right.protocols { return false }
-        if left.reason != right.reason { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.sessionTimeoutMilliseconds != rhs.sessionTimeoutMilliseconds { return false }
+        if lhs.rebalanceTimeoutMilliseconds != rhs.rebalanceTimeoutMilliseconds { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.groupInstanceID != rhs.groupInstanceID { return false }
+        if lhs.protocolType != rhs.protocolType { return false }
+        if lhs.protocols != rhs.protocols { return false }
+        if lhs.reason != rhs.reason { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -256,17 +256,17 @@ public struct JoinGroupResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.generationID != right.generationID { return false }
-        if left.protocolType != right.protocolType { return false }
-        if left.protocolName != right.protocolName { return false }
-        if left.leader != right.leader { return false }
-        if left.skipAssignment != right.skipAssignment { return false }
-        if left.memberID != right.memberID { return false }
-        if left.members != right.members { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.generationID != rhs.generationID { return false }
+        if lhs.protocolType != rhs.protocolType { return false }
+        if lhs.protocolName != rhs.protocolName { return false }
+        if lhs.leader != rhs.leader { return false }
+        if lhs.skipAssignment != rhs.skipAssignment { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.members != rhs.members { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -131,12 +131,12 @@ public struct ListTransactionsResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.unknownStateFilters != right.unknownStateFilters { return false }
-        if left.transactionStates != right.transactionStates { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.unknownStateFilters != rhs.unknownStateFilters { return false }
+        if lhs.transactionStates != rhs.transactionStates { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -42,9 +42,9 @@ public struct OffsetDeleteRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.topics != right.topics { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.topics != rhs.topics { return false }
         return true
     }
 
@@ -80,9 +80,9 @@ public struct OffsetDeleteRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
             return true
         }
     }
@@ -158,10 +158,10 @@ public struct OffsetDeleteResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.errorCode != right.errorCode { return false }
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.topics != right.topics { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.topics != rhs.topics { return false }
         return true
     }
 
@@ -197,9 +197,9 @@ public struct OffsetDeleteResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
             return true
         }
     }

@@ -85,12 +85,12 @@ public struct OffsetFetchRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.topics != right.topics { return false }
-        if left.groups != right.groups { return false }
-        if left.requireStable != right.requireStable { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.requireStable != rhs.requireStable { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -188,12 +188,12 @@ public struct OffsetFetchRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.groupID != right.groupID { return false }
-            if left.memberID != right.memberID { return false }
-            if left.memberEpoch != right.memberEpoch { return false }
-            if left.topics != right.topics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.memberID != rhs.memberID { return false }
+            if lhs.memberEpoch != rhs.memberEpoch { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -316,12 +316,12 @@ public struct OffsetFetchResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.topics != right.topics { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -366,10 +366,10 @@ public struct OffsetFetchResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -482,11 +482,11 @@ public struct OffsetFetchResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.groupID != right.groupID { return false }
-            if left.topics != right.topics { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -537,11 +537,11 @@ public struct OffsetFetchResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

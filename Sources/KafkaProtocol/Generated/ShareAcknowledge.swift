@@ -76,13 +76,13 @@ public struct ShareAcknowledgeRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.shareSessionEpoch != right.shareSessionEpoch { return false }
-        if left.isRenewAck != right.isRenewAck { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.shareSessionEpoch != rhs.shareSessionEpoch { return false }
+        if lhs.isRenewAck != rhs.isRenewAck { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -123,10 +123,10 @@ public struct ShareAcknowledgeRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -168,10 +168,10 @@ public struct ShareAcknowledgeRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.acknowledgementBatches != right.acknowledgementBatches { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.acknowledgementBatches != rhs.acknowledgementBatches { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -300,16 +300,14 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.acquisitionLockTimeoutMilliseconds != right.acquisitionLockTimeoutMilliseconds {
-            return false
-        }
-        if left.responses != right.responses { return false }
-        if left.nodeEndpoints != right.nodeEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.acquisitionLockTimeoutMilliseconds != rhs.acquisitionLockTimeoutMilliseconds { return false }
+        if lhs.responses != rhs.responses { return false }
+        if lhs.nodeEndpoints != rhs.nodeEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -350,10 +348,10 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

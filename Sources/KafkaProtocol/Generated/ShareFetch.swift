@@ -129,20 +129,20 @@ public struct ShareFetchRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.shareSessionEpoch != right.shareSessionEpoch { return false }
-        if left.maxWaitMilliseconds != right.maxWaitMilliseconds { return false }
-        if left.minBytes != right.minBytes { return false }
-        if left.maxBytes != right.maxBytes { return false }
-        if left.maxRecords != right.maxRecords { return false }
-        if left.batchSize != right.batchSize { return false }
-        if left.shareAcquireMode != right.shareAcquireMode { return false }
-        if left.isRenewAck != right.isRenewAck { return false }
-        if left.topics != right.topics { return false }
-        if left.forgottenTopicsData != right.forgottenTopicsData { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.shareSessionEpoch != rhs.shareSessionEpoch { return false }
+        if lhs.maxWaitMilliseconds != rhs.maxWaitMilliseconds { return false }
+        if lhs.minBytes != rhs.minBytes { return false }
+        if lhs.maxBytes != rhs.maxBytes { return false }
+        if lhs.maxRecords != rhs.maxRecords { return false }
+        if lhs.batchSize != rhs.batchSize { return false }
+        if lhs.shareAcquireMode != rhs.shareAcquireMode { return false }
+        if lhs.isRenewAck != rhs.isRenewAck { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.forgottenTopicsData != rhs.forgottenTopicsData { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -183,10 +183,10 @@ public struct ShareFetchRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -228,10 +228,10 @@ public struct ShareFetchRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.acknowledgementBatches != right.acknowledgementBatches { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.acknowledgementBatches != rhs.acknowledgementBatches { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -389,16 +389,14 @@ public struct ShareFetchResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.acquisitionLockTimeoutMilliseconds != right.acquisitionLockTimeoutMilliseconds {
-            return false
-        }
-        if left.responses != right.responses { return false }
-        if left.nodeEndpoints != right.nodeEndpoints { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.acquisitionLockTimeoutMilliseconds != rhs.acquisitionLockTimeoutMilliseconds { return false }
+        if lhs.responses != rhs.responses { return false }
+        if lhs.nodeEndpoints != rhs.nodeEndpoints { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -439,10 +437,10 @@ public struct ShareFetchResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicID != right.topicID { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -526,16 +524,16 @@ public struct ShareFetchResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.partitionIndex != right.partitionIndex { return false }
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.acknowledgeErrorCode != right.acknowledgeErrorCode { return false }
-            if left.acknowledgeErrorMessage != right.acknowledgeErrorMessage { return false }
-            if left.currentLeader != right.currentLeader { return false }
-            if left.records != right.records { return false }
-            if left.acquiredRecords != right.acquiredRecords { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.partitionIndex != rhs.partitionIndex { return false }
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.acknowledgeErrorCode != rhs.acknowledgeErrorCode { return false }
+            if lhs.acknowledgeErrorMessage != rhs.acknowledgeErrorMessage { return false }
+            if lhs.currentLeader != rhs.currentLeader { return false }
+            if lhs.records != rhs.records { return false }
+            if lhs.acquiredRecords != rhs.acquiredRecords { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

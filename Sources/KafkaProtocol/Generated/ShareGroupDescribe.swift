@@ -91,10 +91,10 @@ public struct ShareGroupDescribeResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -184,17 +184,17 @@ public struct ShareGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.groupID != right.groupID { return false }
-            if left.groupState != right.groupState { return false }
-            if left.groupEpoch != right.groupEpoch { return false }
-            if left.assignmentEpoch != right.assignmentEpoch { return false }
-            if left.assignorName != right.assignorName { return false }
-            if left.members != right.members { return false }
-            if left.authorizedOperations != right.authorizedOperations { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.groupState != rhs.groupState { return false }
+            if lhs.groupEpoch != rhs.groupEpoch { return false }
+            if lhs.assignmentEpoch != rhs.assignmentEpoch { return false }
+            if lhs.assignorName != rhs.assignorName { return false }
+            if lhs.members != rhs.members { return false }
+            if lhs.authorizedOperations != rhs.authorizedOperations { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -301,9 +301,9 @@ public struct ShareGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicPartitions != right.topicPartitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicPartitions != rhs.topicPartitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -92,10 +92,10 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.groups != right.groups { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.groups != rhs.groups { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -185,17 +185,17 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.errorCode != right.errorCode { return false }
-            if left.errorMessage != right.errorMessage { return false }
-            if left.groupID != right.groupID { return false }
-            if left.groupState != right.groupState { return false }
-            if left.groupEpoch != right.groupEpoch { return false }
-            if left.assignmentEpoch != right.assignmentEpoch { return false }
-            if left.topology != right.topology { return false }
-            if left.members != right.members { return false }
-            if left.authorizedOperations != right.authorizedOperations { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.errorCode != rhs.errorCode { return false }
+            if lhs.errorMessage != rhs.errorMessage { return false }
+            if lhs.groupID != rhs.groupID { return false }
+            if lhs.groupState != rhs.groupState { return false }
+            if lhs.groupEpoch != rhs.groupEpoch { return false }
+            if lhs.assignmentEpoch != rhs.assignmentEpoch { return false }
+            if lhs.topology != rhs.topology { return false }
+            if lhs.members != rhs.members { return false }
+            if lhs.authorizedOperations != rhs.authorizedOperations { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -237,10 +237,10 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.epoch != right.epoch { return false }
-            if left.subtopologies != right.subtopologies { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.epoch != rhs.epoch { return false }
+            if lhs.subtopologies != rhs.subtopologies { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -303,13 +303,13 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.subtopologyID != right.subtopologyID { return false }
-            if left.sourceTopics != right.sourceTopics { return false }
-            if left.repartitionSinkTopics != right.repartitionSinkTopics { return false }
-            if left.stateChangelogTopics != right.stateChangelogTopics { return false }
-            if left.repartitionSourceTopics != right.repartitionSourceTopics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.subtopologyID != rhs.subtopologyID { return false }
+            if lhs.sourceTopics != rhs.sourceTopics { return false }
+            if lhs.repartitionSinkTopics != rhs.repartitionSinkTopics { return false }
+            if lhs.stateChangelogTopics != rhs.stateChangelogTopics { return false }
+            if lhs.repartitionSourceTopics != rhs.repartitionSourceTopics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -442,23 +442,23 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.memberID != right.memberID { return false }
-            if left.memberEpoch != right.memberEpoch { return false }
-            if left.instanceID != right.instanceID { return false }
-            if left.rackID != right.rackID { return false }
-            if left.clientID != right.clientID { return false }
-            if left.clientHost != right.clientHost { return false }
-            if left.topologyEpoch != right.topologyEpoch { return false }
-            if left.processID != right.processID { return false }
-            if left.userEndpoint != right.userEndpoint { return false }
-            if left.clientTags != right.clientTags { return false }
-            if left.taskOffsets != right.taskOffsets { return false }
-            if left.taskEndOffsets != right.taskEndOffsets { return false }
-            if left.assignment != right.assignment { return false }
-            if left.targetAssignment != right.targetAssignment { return false }
-            if left.isClassic != right.isClassic { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.memberID != rhs.memberID { return false }
+            if lhs.memberEpoch != rhs.memberEpoch { return false }
+            if lhs.instanceID != rhs.instanceID { return false }
+            if lhs.rackID != rhs.rackID { return false }
+            if lhs.clientID != rhs.clientID { return false }
+            if lhs.clientHost != rhs.clientHost { return false }
+            if lhs.topologyEpoch != rhs.topologyEpoch { return false }
+            if lhs.processID != rhs.processID { return false }
+            if lhs.userEndpoint != rhs.userEndpoint { return false }
+            if lhs.clientTags != rhs.clientTags { return false }
+            if lhs.taskOffsets != rhs.taskOffsets { return false }
+            if lhs.taskEndOffsets != rhs.taskEndOffsets { return false }
+            if lhs.assignment != rhs.assignment { return false }
+            if lhs.targetAssignment != rhs.targetAssignment { return false }
+            if lhs.isClassic != rhs.isClassic { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -551,12 +551,12 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.replicationFactor != right.replicationFactor { return false }
-            if left.topicConfigs != right.topicConfigs { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.replicationFactor != rhs.replicationFactor { return false }
+            if lhs.topicConfigs != rhs.topicConfigs { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -686,11 +686,11 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.activeTasks != right.activeTasks { return false }
-            if left.standbyTasks != right.standbyTasks { return false }
-            if left.warmupTasks != right.warmupTasks { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.activeTasks != rhs.activeTasks { return false }
+            if lhs.standbyTasks != rhs.standbyTasks { return false }
+            if lhs.warmupTasks != rhs.warmupTasks { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -154,25 +154,25 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.memberEpoch != right.memberEpoch { return false }
-        if left.endpointInformationEpoch != right.endpointInformationEpoch { return false }
-        if left.instanceID != right.instanceID { return false }
-        if left.rackID != right.rackID { return false }
-        if left.rebalanceTimeoutMilliseconds != right.rebalanceTimeoutMilliseconds { return false }
-        if left.topology != right.topology { return false }
-        if left.activeTasks != right.activeTasks { return false }
-        if left.standbyTasks != right.standbyTasks { return false }
-        if left.warmupTasks != right.warmupTasks { return false }
-        if left.processID != right.processID { return false }
-        if left.userEndpoint != right.userEndpoint { return false }
-        if left.clientTags != right.clientTags { return false }
-        if left.taskOffsets != right.taskOffsets { return false }
-        if left.taskEndOffsets != right.taskEndOffsets { return false }
-        if left.shutdownApplication != right.shutdownApplication { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.memberEpoch != rhs.memberEpoch { return false }
+        if lhs.endpointInformationEpoch != rhs.endpointInformationEpoch { return false }
+        if lhs.instanceID != rhs.instanceID { return false }
+        if lhs.rackID != rhs.rackID { return false }
+        if lhs.rebalanceTimeoutMilliseconds != rhs.rebalanceTimeoutMilliseconds { return false }
+        if lhs.topology != rhs.topology { return false }
+        if lhs.activeTasks != rhs.activeTasks { return false }
+        if lhs.standbyTasks != rhs.standbyTasks { return false }
+        if lhs.warmupTasks != rhs.warmupTasks { return false }
+        if lhs.processID != rhs.processID { return false }
+        if lhs.userEndpoint != rhs.userEndpoint { return false }
+        if lhs.clientTags != rhs.clientTags { return false }
+        if lhs.taskOffsets != rhs.taskOffsets { return false }
+        if lhs.taskEndOffsets != rhs.taskEndOffsets { return false }
+        if lhs.shutdownApplication != rhs.shutdownApplication { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -213,10 +213,10 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.epoch != right.epoch { return false }
-            if left.subtopologies != right.subtopologies { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.epoch != rhs.epoch { return false }
+            if lhs.subtopologies != rhs.subtopologies { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -293,15 +293,15 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.subtopologyID != right.subtopologyID { return false }
-            if left.sourceTopics != right.sourceTopics { return false }
-            if left.sourceTopicRegex != right.sourceTopicRegex { return false }
-            if left.stateChangelogTopics != right.stateChangelogTopics { return false }
-            if left.repartitionSinkTopics != right.repartitionSinkTopics { return false }
-            if left.repartitionSourceTopics != right.repartitionSourceTopics { return false }
-            if left.copartitionGroups != right.copartitionGroups { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.subtopologyID != rhs.subtopologyID { return false }
+            if lhs.sourceTopics != rhs.sourceTopics { return false }
+            if lhs.sourceTopicRegex != rhs.sourceTopicRegex { return false }
+            if lhs.stateChangelogTopics != rhs.stateChangelogTopics { return false }
+            if lhs.repartitionSinkTopics != rhs.repartitionSinkTopics { return false }
+            if lhs.repartitionSourceTopics != rhs.repartitionSourceTopics { return false }
+            if lhs.copartitionGroups != rhs.copartitionGroups { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -438,12 +438,12 @@ public struct StreamsGroupHeartbeatRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.replicationFactor != right.replicationFactor { return false }
-            if left.topicConfigs != right.topicConfigs { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.replicationFactor != rhs.replicationFactor { return false }
+            if lhs.topicConfigs != rhs.topicConfigs { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -694,22 +694,22 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.memberID != right.memberID { return false }
-        if left.memberEpoch != right.memberEpoch { return false }
-        if left.heartbeatIntervalMilliseconds != right.heartbeatIntervalMilliseconds { return false }
-        if left.acceptableRecoveryLag != right.acceptableRecoveryLag { return false }
-        if left.taskOffsetIntervalMilliseconds != right.taskOffsetIntervalMilliseconds { return false }
-        if left.status != right.status { return false }
-        if left.activeTasks != right.activeTasks { return false }
-        if left.standbyTasks != right.standbyTasks { return false }
-        if left.warmupTasks != right.warmupTasks { return false }
-        if left.endpointInformationEpoch != right.endpointInformationEpoch { return false }
-        if left.partitionsByUserEndpoint != right.partitionsByUserEndpoint { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.memberEpoch != rhs.memberEpoch { return false }
+        if lhs.heartbeatIntervalMilliseconds != rhs.heartbeatIntervalMilliseconds { return false }
+        if lhs.acceptableRecoveryLag != rhs.acceptableRecoveryLag { return false }
+        if lhs.taskOffsetIntervalMilliseconds != rhs.taskOffsetIntervalMilliseconds { return false }
+        if lhs.status != rhs.status { return false }
+        if lhs.activeTasks != rhs.activeTasks { return false }
+        if lhs.standbyTasks != rhs.standbyTasks { return false }
+        if lhs.warmupTasks != rhs.warmupTasks { return false }
+        if lhs.endpointInformationEpoch != rhs.endpointInformationEpoch { return false }
+        if lhs.partitionsByUserEndpoint != rhs.partitionsByUserEndpoint { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -794,11 +794,11 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.userEndpoint != right.userEndpoint { return false }
-            if left.activePartitions != right.activePartitions { return false }
-            if left.standbyPartitions != right.standbyPartitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.userEndpoint != rhs.userEndpoint { return false }
+            if lhs.activePartitions != rhs.activePartitions { return false }
+            if lhs.standbyPartitions != rhs.standbyPartitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

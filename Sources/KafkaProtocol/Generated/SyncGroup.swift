@@ -92,15 +92,15 @@ public struct SyncGroupRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.groupID != right.groupID { return false }
-        if left.generationID != right.generationID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.groupInstanceID != right.groupInstanceID { return false }
-        if left.protocolType != right.protocolType { return false }
-        if left.protocolName != right.protocolName { return false }
-        if left.assignments != right.assignments { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.generationID != rhs.generationID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.groupInstanceID != rhs.groupInstanceID { return false }
+        if lhs.protocolType != rhs.protocolType { return false }
+        if lhs.protocolName != rhs.protocolName { return false }
+        if lhs.assignments != rhs.assignments { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -108,16 +108,16 @@ public struct TxnOffsetCommitRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.transactionalID != right.transactionalID { return false }
-        if left.groupID != right.groupID { return false }
-        if left.producerID != right.producerID { return false }
-        if left.producerEpoch != right.producerEpoch { return false }
-        if left.generationID != right.generationID { return false }
-        if left.memberID != right.memberID { return false }
-        if left.groupInstanceID != right.groupInstanceID { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.transactionalID != rhs.transactionalID { return false }
+        if lhs.groupID != rhs.groupID { return false }
+        if lhs.producerID != rhs.producerID { return false }
+        if lhs.producerEpoch != rhs.producerEpoch { return false }
+        if lhs.generationID != rhs.generationID { return false }
+        if lhs.memberID != rhs.memberID { return false }
+        if lhs.groupInstanceID != rhs.groupInstanceID { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -162,10 +162,10 @@ public struct TxnOffsetCommitRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -275,10 +275,10 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -323,10 +323,10 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

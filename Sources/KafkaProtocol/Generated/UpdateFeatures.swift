@@ -60,11 +60,11 @@ public struct UpdateFeaturesRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.timeoutMilliseconds != right.timeoutMilliseconds { return false }
-        if left.featureUpdates != right.featureUpdates { return false }
-        if left.validateOnly != right.validateOnly { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.timeoutMilliseconds != rhs.timeoutMilliseconds { return false }
+        if lhs.featureUpdates != rhs.featureUpdates { return false }
+        if lhs.validateOnly != rhs.validateOnly { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -189,12 +189,12 @@ public struct UpdateFeaturesResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.throttleTimeMilliseconds != right.throttleTimeMilliseconds { return false }
-        if left.errorCode != right.errorCode { return false }
-        if left.errorMessage != right.errorMessage { return false }
-        if left.results != right.results { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
+        if lhs.errorCode != rhs.errorCode { return false }
+        if lhs.errorMessage != rhs.errorMessage { return false }
+        if lhs.results != rhs.results { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

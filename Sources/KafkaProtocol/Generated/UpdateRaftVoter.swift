@@ -76,14 +76,14 @@ public struct UpdateRaftVoterRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.clusterID != right.clusterID { return false }
-        if left.currentLeaderEpoch != right.currentLeaderEpoch { return false }
-        if left.voterID != right.voterID { return false }
-        if left.voterDirectoryID != right.voterDirectoryID { return false }
-        if left.listeners != right.listeners { return false }
-        if left.kRaftVersionFeature != right.kRaftVersionFeature { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.clusterID != rhs.clusterID { return false }
+        if lhs.currentLeaderEpoch != rhs.currentLeaderEpoch { return false }
+        if lhs.voterID != rhs.voterID { return false }
+        if lhs.voterDirectoryID != rhs.voterDirectoryID { return false }
+        if lhs.listeners != rhs.listeners { return false }
+        if lhs.kRaftVersionFeature != rhs.kRaftVersionFeature { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

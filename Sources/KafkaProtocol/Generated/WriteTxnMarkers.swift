@@ -45,9 +45,9 @@ public struct WriteTxnMarkersRequest: RequestMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.markers != right.markers { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.markers != rhs.markers { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -122,14 +122,14 @@ public struct WriteTxnMarkersRequest: RequestMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.producerID != right.producerID { return false }
-            if left.producerEpoch != right.producerEpoch { return false }
-            if left.transactionResult != right.transactionResult { return false }
-            if left.topics != right.topics { return false }
-            if left.coordinatorEpoch != right.coordinatorEpoch { return false }
-            if left.transactionVersion != right.transactionVersion { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.producerID != rhs.producerID { return false }
+            if lhs.producerEpoch != rhs.producerEpoch { return false }
+            if lhs.transactionResult != rhs.transactionResult { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.coordinatorEpoch != rhs.coordinatorEpoch { return false }
+            if lhs.transactionVersion != rhs.transactionVersion { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -216,9 +216,9 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.markers != right.markers { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.markers != rhs.markers { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -263,10 +263,10 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.producerID != right.producerID { return false }
-            if left.topics != right.topics { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.producerID != rhs.producerID { return false }
+            if lhs.topics != rhs.topics { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }
@@ -312,10 +312,10 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.name != right.name { return false }
-            if left.partitions != right.partitions { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.name != rhs.name { return false }
+            if lhs.partitions != rhs.partitions { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -46,9 +46,10 @@ def touch_memory(byte_count):
 
 def produce(setup, cluster, client, count):
     share = count // setup.producers
+    # linger.ms is the library's default. The example sets a second, for which the last batch would wait.
     command = [
         client, "-P", "-b", cluster.bootstrap, "-t", TOPIC, "-s", "1024", "-c", str(share), "-a", str(setup.acks),
-        "-X", f"batch.size={setup.batch_bytes}"]
+        "-X", "linger.ms=5", "-X", f"batch.size={setup.batch_bytes}"]
     processes = [
         subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         for _ in range(setup.producers)]

@@ -39,9 +39,9 @@ public struct ConsumerProtocolAssignment: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.assignedPartitions != right.assignedPartitions { return false }
-        if left.userData != right.userData { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.assignedPartitions != rhs.assignedPartitions { return false }
+        if lhs.userData != rhs.userData { return false }
         return true
     }
 

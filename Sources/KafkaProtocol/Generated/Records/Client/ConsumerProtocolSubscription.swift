@@ -62,12 +62,12 @@ public struct ConsumerProtocolSubscription: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.userData != right.userData { return false }
-        if left.ownedPartitions != right.ownedPartitions { return false }
-        if left.generationID != right.generationID { return false }
-        if left.rackID != right.rackID { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.userData != rhs.userData { return false }
+        if lhs.ownedPartitions != rhs.ownedPartitions { return false }
+        if lhs.generationID != rhs.generationID { return false }
+        if lhs.rackID != rhs.rackID { return false }
         return true
     }
 

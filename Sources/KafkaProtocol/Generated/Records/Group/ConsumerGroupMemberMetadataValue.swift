@@ -143,10 +143,10 @@ public struct ConsumerGroupMemberMetadataValue: Message {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.sessionTimeoutMilliseconds != right.sessionTimeoutMilliseconds { return false }
-            if left.supportedProtocols != right.supportedProtocols { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.sessionTimeoutMilliseconds != rhs.sessionTimeoutMilliseconds { return false }
+            if lhs.supportedProtocols != rhs.supportedProtocols { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -78,14 +78,14 @@ public struct GroupMetadataValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.protocolType != right.protocolType { return false }
-        if left.generation != right.generation { return false }
-        if left.`protocol` != right.`protocol` { return false }
-        if left.leader != right.leader { return false }
-        if left.currentStateTimestamp != right.currentStateTimestamp { return false }
-        if left.members != right.members { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.protocolType != rhs.protocolType { return false }
+        if lhs.generation != rhs.generation { return false }
+        if lhs.`protocol` != rhs.`protocol` { return false }
+        if lhs.leader != rhs.leader { return false }
+        if lhs.currentStateTimestamp != rhs.currentStateTimestamp { return false }
+        if lhs.members != rhs.members { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -59,12 +59,12 @@ public struct ShareGroupCurrentMemberAssignmentValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.memberEpoch != right.memberEpoch { return false }
-        if left.previousMemberEpoch != right.previousMemberEpoch { return false }
-        if left.state != right.state { return false }
-        if left.assignedPartitions != right.assignedPartitions { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.memberEpoch != rhs.memberEpoch { return false }
+        if lhs.previousMemberEpoch != rhs.previousMemberEpoch { return false }
+        if lhs.state != rhs.state { return false }
+        if lhs.assignedPartitions != rhs.assignedPartitions { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

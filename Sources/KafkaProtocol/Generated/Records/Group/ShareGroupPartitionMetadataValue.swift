@@ -38,9 +38,9 @@ public struct ShareGroupPartitionMetadataValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.topics != right.topics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.topics != rhs.topics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
@@ -95,12 +95,12 @@ public struct ShareGroupPartitionMetadataValue: Message {
         }
 
         @_optimize(none)
-        public static func == (left: Self, right: Self) -> Bool {
-            if left.topicID != right.topicID { return false }
-            if left.topicName != right.topicName { return false }
-            if left.numPartitions != right.numPartitions { return false }
-            if left.partitionMetadata != right.partitionMetadata { return false }
-            if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        public static func == (lhs: Self, rhs: Self) -> Bool {
+            if lhs.topicID != rhs.topicID { return false }
+            if lhs.topicName != rhs.topicName { return false }
+            if lhs.numPartitions != rhs.numPartitions { return false }
+            if lhs.partitionMetadata != rhs.partitionMetadata { return false }
+            if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
     }

@@ -45,10 +45,10 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.initializedTopics != right.initializedTopics { return false }
-        if left.deletingTopics != right.deletingTopics { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.initializedTopics != rhs.initializedTopics { return false }
+        if lhs.deletingTopics != rhs.deletingTopics { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

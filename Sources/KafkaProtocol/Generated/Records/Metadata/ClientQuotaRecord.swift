@@ -59,12 +59,12 @@ public struct ClientQuotaRecord: KeyedRecord {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.entity != right.entity { return false }
-        if left.key != right.key { return false }
-        if left.value != right.value { return false }
-        if left.remove != right.remove { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.entity != rhs.entity { return false }
+        if lhs.key != rhs.key { return false }
+        if lhs.value != rhs.value { return false }
+        if lhs.remove != rhs.remove { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

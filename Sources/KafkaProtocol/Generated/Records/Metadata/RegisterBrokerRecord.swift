@@ -142,19 +142,19 @@ public struct RegisterBrokerRecord: KeyedRecord {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.brokerID != right.brokerID { return false }
-        if left.isMigratingZkBroker != right.isMigratingZkBroker { return false }
-        if left.incarnationID != right.incarnationID { return false }
-        if left.brokerEpoch != right.brokerEpoch { return false }
-        if left.endPoints != right.endPoints { return false }
-        if left.features != right.features { return false }
-        if left.rack != right.rack { return false }
-        if left.fenced != right.fenced { return false }
-        if left.inControlledShutdown != right.inControlledShutdown { return false }
-        if left.logDirs != right.logDirs { return false }
-        if left.cordonedLogDirs != right.cordonedLogDirs { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.brokerID != rhs.brokerID { return false }
+        if lhs.isMigratingZkBroker != rhs.isMigratingZkBroker { return false }
+        if lhs.incarnationID != rhs.incarnationID { return false }
+        if lhs.brokerEpoch != rhs.brokerEpoch { return false }
+        if lhs.endPoints != rhs.endPoints { return false }
+        if lhs.features != rhs.features { return false }
+        if lhs.rack != rhs.rack { return false }
+        if lhs.fenced != rhs.fenced { return false }
+        if lhs.inControlledShutdown != rhs.inControlledShutdown { return false }
+        if lhs.logDirs != rhs.logDirs { return false }
+        if lhs.cordonedLogDirs != rhs.cordonedLogDirs { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

@@ -67,13 +67,13 @@ public struct RegisterControllerRecord: KeyedRecord {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.controllerID != right.controllerID { return false }
-        if left.incarnationID != right.incarnationID { return false }
-        if left.zkMigrationReady != right.zkMigrationReady { return false }
-        if left.endPoints != right.endPoints { return false }
-        if left.features != right.features { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.controllerID != rhs.controllerID { return false }
+        if lhs.incarnationID != rhs.incarnationID { return false }
+        if lhs.zkMigrationReady != rhs.zkMigrationReady { return false }
+        if lhs.endPoints != rhs.endPoints { return false }
+        if lhs.features != rhs.features { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

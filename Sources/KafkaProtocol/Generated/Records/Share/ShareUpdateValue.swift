@@ -59,12 +59,12 @@ public struct ShareUpdateValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.snapshotEpoch != right.snapshotEpoch { return false }
-        if left.leaderEpoch != right.leaderEpoch { return false }
-        if left.startOffset != right.startOffset { return false }
-        if left.stateBatches != right.stateBatches { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.snapshotEpoch != rhs.snapshotEpoch { return false }
+        if lhs.leaderEpoch != rhs.leaderEpoch { return false }
+        if lhs.startOffset != rhs.startOffset { return false }
+        if lhs.stateBatches != rhs.stateBatches { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 

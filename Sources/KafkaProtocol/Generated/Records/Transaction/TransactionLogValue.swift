@@ -139,22 +139,22 @@ public struct TransactionLogValue: Message {
     }
 
     @_optimize(none)
-    public static func == (left: Self, right: Self) -> Bool {
-        if left.producerID != right.producerID { return false }
-        if left.previousProducerID != right.previousProducerID { return false }
-        if left.nextProducerID != right.nextProducerID { return false }
-        if left.producerEpoch != right.producerEpoch { return false }
-        if left.transactionTimeoutMilliseconds != right.transactionTimeoutMilliseconds { return false }
-        if left.transactionStatus != right.transactionStatus { return false }
-        if left.transactionPartitions != right.transactionPartitions { return false }
-        if left.transactionLastUpdateTimestampMilliseconds != right.transactionLastUpdateTimestampMilliseconds {
+    public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.producerID != rhs.producerID { return false }
+        if lhs.previousProducerID != rhs.previousProducerID { return false }
+        if lhs.nextProducerID != rhs.nextProducerID { return false }
+        if lhs.producerEpoch != rhs.producerEpoch { return false }
+        if lhs.transactionTimeoutMilliseconds != rhs.transactionTimeoutMilliseconds { return false }
+        if lhs.transactionStatus != rhs.transactionStatus { return false }
+        if lhs.transactionPartitions != rhs.transactionPartitions { return false }
+        if lhs.transactionLastUpdateTimestampMilliseconds != rhs.transactionLastUpdateTimestampMilliseconds {
             return false
         }
-        if left.transactionStartTimestampMilliseconds != right.transactionStartTimestampMilliseconds {
+        if lhs.transactionStartTimestampMilliseconds != rhs.transactionStartTimestampMilliseconds {
             return false
         }
-        if left.clientTransactionVersion != right.clientTransactionVersion { return false }
-        if left.unknownTaggedFields != right.unknownTaggedFields { return false }
+        if lhs.clientTransactionVersion != rhs.clientTransactionVersion { return false }
+        if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
     }
 
