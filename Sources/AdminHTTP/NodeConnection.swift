@@ -19,7 +19,8 @@ final class NodeConnection {
 
     /// - Returns: the answer, and the bytes that it was read from.
     /// - Throws: `unavailable` when the node does not answer in time or has ended the connection.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func ask<Request: RequestMessage>(
         _ request: Request, version: Int16
     ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {

@@ -70,7 +70,8 @@ public final class Client: @unchecked Sendable {
     // MARK: Asking
 
     /// Runs `body` on the lane and waits for its completion, which it must call exactly once.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func perform<Value: Sendable>(
         _ body: @escaping @Sendable (ClientCore, @escaping (Result<Value, ClientError>) -> Void) -> Void
     ) async throws(ClientError) -> Value {

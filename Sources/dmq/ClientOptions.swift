@@ -44,7 +44,8 @@ enum ClientOptions {
     static let json = CommandOption("json", .flag, summary: "print JSON, one object per line")
 
     /// Runs `body` with a client, and closes the client afterwards.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     static func withClient<Value>(
         _ command: ParsedCommand, propertiesName: String = "config", _ body: (Client) async throws -> Value
     ) async throws -> Value {

@@ -54,7 +54,8 @@ final class ControllerAccess: @unchecked Sendable {
     ///   - completion: called once, on `lane`, when all lanes of this node know what was committed, or
     ///     earlier
     ///     if `terms` have a time-out.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func submit<Command: ControllerCommand>(
         _ command: Command, _ terms: CommandTerms<Command> = CommandTerms(), for caller: Caller,
         on lane: Lane,
@@ -85,7 +86,8 @@ final class ControllerAccess: @unchecked Sendable {
     /// Sends a command of this broker's own to the active controller, on this node or another.
     ///
     /// - Parameter completion: called once, on `lane`, when all lanes of this node know what was committed.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func send<Command: BrokerCommand>(
         _ command: Command, on lane: Lane,
         completion: @escaping @Sendable (Result<Command.Outcome, CommandRefusal>) -> Void

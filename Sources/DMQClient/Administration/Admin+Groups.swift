@@ -84,7 +84,8 @@ extension Admin {
     }
 
     /// Sends a request to the coordinator of a group, and to the new one if the coordinator has changed.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func askCoordinator<Request: RequestMessage, Value: Sendable>(
         of group: String, _ request: Request,
         versions: ClosedRange<Int16> = Request.versions,

@@ -57,7 +57,8 @@ public struct Admin: Sendable {
 
     /// Sends a request and converts its response.
     /// - Parameter adapt: changes the request for the version that the broker supports.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func ask<Request: RequestMessage, Value: Sendable>(
         _ request: Request, to choice: BrokerChoice = .controller,
         versions: ClosedRange<Int16> = Request.versions,

@@ -223,7 +223,8 @@ final class ClientCore: @unchecked Sendable {
 
     /// Sends a request, and repeats it after failures that may pass.
     /// - Parameter refusal: finds an error in the response.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func call<Request: RequestMessage>(
         _ request: Request, to choice: BrokerChoice, versions: ClosedRange<Int16> = Request.versions,
         adapt: ((inout Request, Int16) -> Void)? = nil, limits: CallLimits = CallLimits(),

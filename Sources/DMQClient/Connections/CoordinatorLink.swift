@@ -50,7 +50,8 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
     /// - Parameters:
     ///   - limits: how long; `connectMilliseconds` is not used.
     ///   - code: finds the error code of the whole response. Errors that do not pass are successes here.
-    @_semantics("optimize.sil.specialize.generic.never")  // Build time: decision 0020.
+    // Not specialized, for the build time: decision 0020.
+    @_semantics("optimize.sil.specialize.generic.never")
     func call<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16> = Request.versions,
         adapt: ((inout Request, Int16) -> Void)? = nil, limits: CallLimits = CallLimits(),
