@@ -19,7 +19,7 @@ public final class Consumer: @unchecked Sendable {
 
     public let configuration: ConsumerConfiguration
     private let client: Client
-    private let queue: FetchQueue
+    let queue: FetchQueue
     private let fetcher: Fetcher
     private let kept = Locked<[KeptDecompressor]>([])
     private let copies = Locked(RecordCopies())

@@ -33,8 +33,9 @@ public struct ConsumerConfiguration: Sendable {
     /// same.
     public var maximumByteCount = 50 << 20
     public var partitionByteCount = 1 << 20
-    /// Fetching pauses while the reader has not taken this size.
-    public var prefetchByteCount = 32 << 20
+    /// Fetching pauses while the reader has not taken this size. More would leave the processor's cache
+    /// before it is read.
+    public var prefetchByteCount = 8 << 20
     /// Whether the checksum of every batch is verified.
     public var checksChecksums = true
     /// Where to continue if the position is not in the log any more; nil: reading throws.

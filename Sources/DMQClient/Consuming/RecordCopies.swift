@@ -3,7 +3,7 @@ internal import SystemIO
 
 /// The records of one fetch, for a reader that takes copies.
 ///
-/// A record is copied when it is taken, so that the allocator reuses the memory of the previous one. Copying
+/// A record is copied when it is taken, so that it can have the memory of the previous one. Copying
 /// a whole fetch makes the heap grow and shrink each time, which costs more than all other work.
 struct RecordCopies {
     private struct Entry {
@@ -23,6 +23,8 @@ struct RecordCopies {
     /// Records with headers, and decompressed ones, whose bytes do not stay.
     private var copied: [Record] = []
     private var takenCount = 0
+    private var keys = ReusedBytes()
+    private var values = ReusedBytes()
     /// The error after them.
     var failure: ClientError?
 
@@ -64,8 +66,8 @@ struct RecordCopies {
         if let index = entry.copy {
             record = copied[index]
         } else {
-            if let range = entry.key { record.key = [UInt8](copying: buffer.bytes(range)) }
-            if let range = entry.value { record.value = [UInt8](copying: buffer.bytes(range)) }
+            if let range = entry.key { record.key = keys.copy(buffer.bytes(range)) }
+            if let range = entry.value { record.value = values.copy(buffer.bytes(range)) }
         }
         takenCount += 1
         if takenCount == entries.count { forget() }
@@ -98,5 +100,25 @@ struct RecordCopies {
         entries.removeAll(keepingCapacity: true)
         copied = []
         takenCount = 0
+    }
+}
+
+/// Makes arrays one after the other. Each has the memory of the one before if the reader has dropped that;
+/// otherwise copy-on-write gives it memory of its own.
+private struct ReusedBytes {
+    private var writer = ByteWriter()
+    /// The allocator rounds sizes up by less than this.
+    private static let spareByteCount = 32
+
+    mutating func copy(_ bytes: RawSpan) -> [UInt8] {
+        // An array that the reader keeps is to hold at most twice the memory that it needs.
+        let capacity = writer.bytes.capacity
+        if bytes.byteCount > capacity || 2 * bytes.byteCount + Self.spareByteCount < capacity {
+            writer = ByteWriter(capacity: bytes.byteCount)
+        } else {
+            writer.removeAll()
+        }
+        writer.write(bytes)
+        return writer.bytes
     }
 }

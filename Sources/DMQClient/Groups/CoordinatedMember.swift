@@ -72,8 +72,8 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
     var identity: GroupMemberIdentity { state.withLock { $0.identity } }
     private var lane: Lane { client.core.lane }
 
-    func poll() -> MembershipChange {
-        lastPoll.withLock { $0 = lane.timeSource.monotonicNanoseconds() }
+    func poll(now: UInt64) -> MembershipChange {
+        lastPoll.withLock { $0 = now }
         return state.withLock { $0.change }
     }
 
@@ -97,7 +97,7 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
 
     /// - Returns: a loss that the reader does not know yet.
     private func beginSynchronizing(_ owned: Set<TopicPartition>) -> PartitionLoss? {
-        _ = poll()
+        _ = poll(now: lane.timeSource.monotonicNanoseconds())
         return state.withLock { state in
             if let loss = state.change.loss, !owned.isEmpty { return loss }
             state.change = .none

@@ -49,7 +49,7 @@ public final class GroupConsumer: @unchecked Sendable {
         fetching.resetPosition = fetching.resetPosition ?? configuration.start
         let consumer = try Consumer(client, fetching)
         self.consumer = consumer
-        let wake: @Sendable () -> Void = { [weak consumer] in consumer?.interrupt() }
+        let wake: @Sendable () -> Void = { [queue = consumer.queue] in queue.interrupt() }
         member =
             configuration.groupProtocol == .classic
             ? GroupMember(client, configuration, wake: wake)
@@ -76,9 +76,9 @@ public final class GroupConsumer: @unchecked Sendable {
         while !Task.isCancelled {
             if state.withLock({ $0.isClosed }) { return false }
             try await lookAtTopics()
-            let change = member.poll()
+            let change = member.poll(now: now)
             if change == .none {
-                if isCommitDue { try await commitAutomatically() }
+                if isCommitDue(now) { try await commitAutomatically() }
                 return true
             }
             do throws(ClientError) {
@@ -107,7 +107,7 @@ public final class GroupConsumer: @unchecked Sendable {
 
     // MARK: Commits
 
-    private var isCommitDue: Bool {
+    private func isCommitDue(_ now: UInt64) -> Bool {
         guard let pause = configuration.commitMilliseconds else { return false }
         return now >= state.withLock { $0.lastCommit } + UInt64(max(pause, 0)) * 1_000_000
     }
@@ -249,7 +249,8 @@ extension GroupConsumer: RecordSource {
     func noteHandled() { state.withLock { $0.current = nil } }
 
     func readyRecord() -> ConsumerRecord? {
-        if member.poll() != .none || isCommitDue { return nil }
+        let now = now
+        if member.poll(now: now) != .none || isCommitDue(now) { return nil }
         guard let record = consumer.nextCopy() else { return nil }
         setCurrent(record.partition, record.offset)
         return record

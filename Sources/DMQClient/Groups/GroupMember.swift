@@ -262,8 +262,10 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
     /// `pollMilliseconds`.
     public func mustJoin() -> Bool { poll() != .none }
 
-    func poll() -> MembershipChange {
-        lastPoll.withLock { $0 = client.core.lane.timeSource.monotonicNanoseconds() }
+    private func poll() -> MembershipChange { poll(now: client.core.lane.timeSource.monotonicNanoseconds()) }
+
+    func poll(now: UInt64) -> MembershipChange {
+        lastPoll.withLock { $0 = now }
         return state.withLock { $0.change }
     }
 

@@ -47,7 +47,7 @@ protocol GroupMembership: AnyObject, Sendable {
     var coordinator: CoordinatorLink { get }
 
     /// Tells that the reader is alive, and asks whether something has happened.
-    func poll() -> MembershipChange
+    func poll(now: UInt64) -> MembershipChange
     /// Takes part in a rebalance. May wait for the other members. Heartbeats are sent afterwards.
     func synchronize(
         topics: [String], owned: Set<TopicPartition>
