@@ -45,11 +45,22 @@ func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict + unchecked)
 }
 
+/// Suites that neither simulate nor count their own allocations. In release builds they test optimized
+/// modules, and optimizing the suites too would take longer than running them.
+let unoptimizedSuites: Set = [
+    "AdminHTTPTests", "BaseTests", "BrokerTests", "ClusterMetadataTests", "CommandTests",
+    "CompatibilityTests",
+    "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests", "TidyTests",
+]
+
 func tests(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [], resources: [Resource] = []
 ) -> Target {
     .testTarget(
-        name: name, dependencies: dependencies, exclude: exclude, resources: resources, swiftSettings: strict)
+        name: name, dependencies: dependencies, exclude: exclude, resources: resources,
+        swiftSettings: strict
+            + (!isDependency && unoptimizedSuites.contains(name)
+                ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : []))
 }
 
 let fuzzerDependencies: [Target.Dependency] = [

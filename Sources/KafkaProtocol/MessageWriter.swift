@@ -141,7 +141,8 @@ public struct MessageWriter: Sendable {
     @inline(never)
     private mutating func grow(_ count: Int) {
         let wanted = max(end + count, 2 * storage.count, Self.smallestCapacity)
-        storage.append(contentsOf: repeatElement(0, count: wanted - storage.count))
+        // Not `repeatElement`, which debug builds go through with several calls for each byte.
+        storage += [UInt8](repeating: 0, count: wanted - storage.count)
     }
 
     private static let smallestCapacity = 256
