@@ -60,9 +60,6 @@ public enum SettingsPage {
         Difference(
             name: "socket.receive.buffer.bytes", kafka: "102400",
             reason: "the kernel fits them to the connection"),
-        Difference(
-            name: "replica.fetch.max.bytes", kafka: "1048576",
-            reason: "followers sync each response, and several batches of 1 MB share that sync"),
         Difference(name: "sasl.enabled.mechanisms", kafka: "GSSAPI", reason: "there is no Kerberos"),
         Difference(
             name: "sasl.mechanism.inter.broker.protocol", kafka: "GSSAPI", reason: "there is no Kerberos"),
