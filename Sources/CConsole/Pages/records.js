@@ -47,6 +47,10 @@ export function recordsTab(view, content, topic) {
     const [offsetPlace, momentPlace] = [field('Offset', offset), field('Time', moment)];
     const tail = h('button', { type: 'button', 'aria-pressed': 'false', onclick: () => toggleTail() }, 'Live tail');
     const stop = h('button', { type: 'button', onclick: () => { state.run += 1; finish(); } }, 'Stop');
+    // Enabled when the partitions are known.
+    const write = h('button.end', { type: 'button', disabled: true, onclick: async () => {
+        if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
+    } }, 'Write a record');
     const [summary, list] = [h('div.bar'), h('div')];
     content.append(
         h('form.bar', { role: 'search', onsubmit: (event) => { event.preventDefault(); search(); } },
@@ -54,10 +58,7 @@ export function recordsTab(view, content, topic) {
             field('Value contains', inputs.value, { isWide: true }),
             field('Header', inputs.header, { isWide: true }), field('Partition', partition), field('Order', begin),
             offsetPlace, momentPlace, h('button.primary', 'Search'), tail),
-        h('div.bar', field('Show values as', kind), schemaPlace,
-            h('button.end', { type: 'button', onclick: async () => {
-                if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
-            } }, 'Write a record')), summary, list);
+        h('div.bar', field('Show values as', kind), schemaPlace, write), summary, list);
     schemaPlace.className = 'wide';
 
     const showControls = () => {
@@ -293,6 +294,7 @@ export function recordsTab(view, content, topic) {
     get(api`/api/v1/metadata/topics/${topic}`, view.signal).then(async (found) => {
         partition.append(...found.partitions.map((one) => h('option', { value: one.id }, one.id)));
         partition.value = given.partition ?? '';
+        write.disabled = false;
         // The live tail may be on already.
         if (!state.isTailing) await search();
         const first = state.records.find((record) => idOf(record) === wanted);

@@ -103,6 +103,11 @@ class Browser:
                   mobile=width < 600)
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": theme}])
 
+    def delay(self, milliseconds):
+        """Delays all responses."""
+        self.call("Network.emulateNetworkConditions", offline=False, latency=milliseconds, downloadThroughput=-1,
+                  uploadThroughput=-1)
+
     def key(self, key, text=None, shift=False):
         codes = {"Tab": 9, "Enter": 13, "Escape": 27, "ArrowDown": 40}
         text = text or {"Enter": "\r"}.get(key) or (key if len(key) == 1 else None)

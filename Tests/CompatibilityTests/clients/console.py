@@ -6,7 +6,6 @@ group stands still, the next deletion of a topic, and a change of offsets with i
 
 import argparse
 import json
-import socket
 import struct
 import sys
 import time
@@ -18,6 +17,7 @@ from browser import Browser
 from confluent_kafka.admin import (
     AclBinding, AclOperation, AclPermissionType, AdminClient, NewTopic, ResourcePatternType, ResourceType,
     ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion)
+from frames import request, text_field
 
 HOUR = 3_600_000
 TOPIC = "orders"
@@ -37,20 +37,6 @@ def ask(address, path, body=None):
     request = urllib.request.Request(f"http://{address}{path}", json.dumps(body).encode() if body else None)
     with urllib.request.urlopen(request) as response:
         return json.load(response)
-
-
-def text_field(value):
-    return struct.pack(">h", len(value)) + value.encode()
-
-
-def request(address, key, version, body):
-    """Sends a request of Kafka's protocol, and returns the response without its header."""
-    frame = struct.pack(">hhi", key, version, 7) + text_field("test") + body
-    host, port = address.split(":")
-    with socket.create_connection((host, int(port))) as peer:
-        peer.sendall(struct.pack(">i", len(frame)) + frame)
-        answer = peer.makefile("rb")
-        return answer.read(struct.unpack(">i", answer.read(4))[0])[4:]
 
 
 def commit(address, group, topic, partition, offset, timestamp):
@@ -272,8 +258,10 @@ def actions(person):
     browser = person.browser
 
     def fill(label, text):
-        browser.run(f"""[...document.querySelectorAll('dialog:last-of-type label')]
-            .find((one) => one.innerText.startsWith({json.dumps(label)})).querySelector('input, textarea').select()""")
+        found = f"""[...document.querySelectorAll('dialog:last-of-type label')]
+            .find((one) => one.innerText.startsWith({json.dumps(label)}))"""
+        browser.wait(f"{found} !== undefined")
+        browser.run(f"{found}.querySelector('input, textarea').select()")
         browser.type(text)
 
     person.start(1440, "light")
@@ -284,12 +272,15 @@ def actions(person):
     person.sees("of replicas. Records are kept for 2d.")
     person.click("Create")
     browser.wait("location.hash === '#/topics/shop.events'")
+    # People click before responses have arrived.
+    browser.delay(300)
     person.click("Records")
     person.click("Write a record")
     fill("Key", "k1")
     fill("Value", '{"a": 1}')
     person.click("Preview")
     person.sees("Appends one record to partition 0 of shop.events, as its first one.")
+    browser.delay(0)
     person.clicks = 0
     person.click("Write the record")
     person.sees("Written at offset 0")

@@ -1,0 +1,18 @@
+"""Single requests to one broker, where a client library would choose the version or the broker."""
+
+import socket
+import struct
+
+
+def text_field(value):
+    return struct.pack(">h", len(value)) + value.encode()
+
+
+def request(address, key, version, body):
+    """Sends a request of Kafka's protocol, and returns the response without its header."""
+    frame = struct.pack(">hhi", key, version, 7) + text_field("test") + body
+    host, port = address.split(":")
+    with socket.create_connection((host, int(port))) as peer:
+        peer.sendall(struct.pack(">i", len(frame)) + frame)
+        answer = peer.makefile("rb")
+        return answer.read(struct.unpack(">i", answer.read(4))[0])[4:]
