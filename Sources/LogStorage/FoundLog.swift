@@ -36,8 +36,7 @@ extension LogStore {
     /// For a partition that is to have a log: says which topic a directory that is there is of, as far as it
     /// says so itself. One of another topic is set aside.
     func takeUp(_ found: FoundLog, for topicID: TopicID?) throws -> PartitionMetadata? {
-        let metadata = try PartitionMetadata.read(
-            LogLayout.path(found.path, LogLayout.partitionMetadata), found.opened.directory.fileSystem)
+        let metadata = try PartitionMetadata.read(ofLog: found.path, found.opened.directory.fileSystem)
         guard let metadata, let topicID, metadata.topicID != topicID else { return metadata }
         let (high, low) = SystemRandom.identifier()
         try setAside(found, "it is of another topic of that name", UniqueID(high: high, low: low))
@@ -50,9 +49,8 @@ extension LogStore {
         _ newID: () -> UniqueID, _ context: ScanContext
     ) -> RecoveredPartition? {
         let directory = found.opened.directory
-        let metadataPath = LogLayout.path(found.path, LogLayout.partitionMetadata)
         do {
-            let metadata = try PartitionMetadata.read(metadataPath, directory.fileSystem)
+            let metadata = try PartitionMetadata.read(ofLog: found.path, directory.fileSystem)
             switch choosing(found.partition, metadata?.topicID) {
             case .leave: return nil
             case .open(let settings, let topicID):

@@ -13,6 +13,20 @@ struct LogBirth {
     var topicID: TopicID?
     /// Counts the directories made in the log directory: theirs is synced for all that came before.
     let number: Int
+
+    /// Whether a directory with these files holds no more than a log before its first record, or a part of
+    /// it.
+    static func isUnused(_ directory: String, _ names: [String], _ fileSystem: any FileSystem) throws -> Bool
+    {
+        for name in names
+        where name != LogLayout.partitionMetadata && !name.hasSuffix(LogLayout.temporarySuffix) {
+            guard let file = LogLayout.parse(fileName: name), file.baseOffset == .zero, file.suffix == nil,
+                [.log, .offsetIndex, .timeIndex].contains(file.kind)
+            else { return false }
+        }
+        let first = LogLayout.path(directory, LogLayout.fileName(.log, .zero))
+        return try fileSystem.attributes(of: first)?.byteCount ?? 0 == 0
+    }
 }
 
 extension PartitionLog {
@@ -74,16 +88,9 @@ extension LogRecovery {
             baseOffset: base, place: place, configuration: opening.configuration, now: context.now, jitter: 0)
     }
 
-    /// Whether the directory holds no more than a log before its first record, or a part of it, and no
-    /// checkpoint names it.
+    /// Whether the log is unused, and no checkpoint names it.
     func wasNeverUsed() throws -> Bool {
         guard opening.recoveryPoint == nil, opening.logStartOffset == nil else { return false }
-        for name in entries.lazy.map(\.name)
-        where name != LogLayout.partitionMetadata && !name.hasSuffix(LogLayout.temporarySuffix) {
-            guard let file = LogLayout.parse(fileName: name), file.baseOffset == .zero, file.suffix == nil,
-                [.log, .offsetIndex, .timeIndex].contains(file.kind)
-            else { return false }
-        }
-        return try fileSystem.attributes(of: place.filePath(.log, .zero))?.byteCount ?? 0 == 0
+        return try LogBirth.isUnused(place.path, entries.map(\.name), fileSystem)
     }
 }

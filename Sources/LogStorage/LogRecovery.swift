@@ -37,8 +37,7 @@ struct LogRecovery {
         }
         try list()
         if try wasNeverUsed() {
-            let metadata = try PartitionMetadata.read(
-                LogLayout.path(place.path, LogLayout.partitionMetadata), fileSystem)
+            let metadata = try PartitionMetadata.read(ofLog: place.path, fileSystem)
             return try begin(LogBirth(topicID: metadata?.topicID, number: place.directory.childCount))
         }
         let bases = try tidyFiles()

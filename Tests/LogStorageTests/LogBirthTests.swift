@@ -111,9 +111,10 @@ struct LogBirthTests {
         node.letGo()
         node.disk.killProcesses(&node.generator)
         try node.start()
-        // Release ff5658d wrote the file with the first record. A power cut may leave it without its bytes.
+        // Release ff5658d wrote the file with the first record. A power cut may leave it empty or torn.
         try node.fileSystem.remove("/data/\(all[0])/partition.metadata")
         try node.fileSystem.open("/data/\(all[1])/partition.metadata", .readWrite).truncate(to: 0)
+        try node.fileSystem.open("/data/\(all[2])/partition.metadata", .readWrite).truncate(to: 14)
         try node.takeUp(all, topicID, settings)
         try expectIDs()
         try node.append(1, to: try #require(node.manager[all[1]]))
@@ -122,6 +123,11 @@ struct LogBirthTests {
         try node.start()
         let kept = try PartitionMetadata.read("/data/\(all[1])/partition.metadata", node.fileSystem)
         #expect(kept?.topicID == topicID)
+        // Records must not be taken for those of another topic.
+        try node.fileSystem.open("/data/\(all[1])/partition.metadata", .readWrite).truncate(to: 14)
+        #expect(throws: StateFileError.self) {
+            try PartitionMetadata.read(ofLog: "/data/\(all[1])", node.fileSystem)
+        }
     }
 
     @Test("logs that are written to share the sync of the directory that theirs are in")

@@ -36,6 +36,19 @@ public struct PartitionMetadata: Hashable, Sendable {
         return try PartitionMetadata(parsing: bytes, path: path)
     }
 
+    /// The file of the log in `directory`. Nil also if it is damaged and the log has never held a record: it
+    /// is not synced before, so a power cut may leave any bytes.
+    static func read(ofLog directory: String, _ fileSystem: any FileSystem) throws -> PartitionMetadata? {
+        do {
+            return try read(LogLayout.path(directory, LogLayout.partitionMetadata), fileSystem)
+        } catch {
+            guard case .malformed = error else { throw error }
+            let names = try fileSystem.contents(ofDirectory: directory).map(\.name)
+            guard try LogBirth.isUnused(directory, names, fileSystem) else { throw error }
+            return nil
+        }
+    }
+
     /// Writes the file without a sync, for a log that has never held a record. Kafka renames a log without it
     /// to `-stray`. On a full disk nothing is written.
     func writeUnsynced(to path: String, _ fileSystem: any FileSystem) throws(IOError) {
