@@ -193,7 +193,9 @@ extension LeaderReplica {
         if let proposal = inSync.takeDue(now) { context.propose(proposal) }
         for index in followers.indices {
             if inSync.committed.contains(followers[index].nodeID) {
-                followers[index].beginLag(now, caughtUp: isNew ? last : nil)
+                // A follower that has everything does not fetch again for longer than it may lag.
+                let hasAll = followers[index].durableEndOffset(isSynced: isSynced) >= log.writtenEndOffset
+                followers[index].beginLag(now, caughtUp: hasAll ? now : isNew ? last : nil)
             }
             updateCount(index, now: now)
         }

@@ -14,7 +14,7 @@ private final class FollowedBroker {
     private let client: BrokerClient
     private var session: (id: Int32, epoch: Int32) = (0, 0)
 
-    init() throws {
+    init(inSync: [Int32] = [1, 2]) throws {
         fixture = try LaneFixture()
         port = try fixture.listen()
         client = try BrokerClient(port: port)
@@ -23,7 +23,7 @@ private final class FollowedBroker {
                 PartitionAssignment(
                     partition: TopicPartition(topic: "events", partition: number),
                     topicID: TopicID(UniqueID(high: 7, low: 7)), leader: 1, leaderEpoch: LeaderEpoch(0),
-                    partitionEpoch: 0, replicas: [1, 2], inSyncReplicas: [1, 2], minimumInSyncReplicas: 1,
+                    partitionEpoch: 0, replicas: [1, 2], inSyncReplicas: inSync, minimumInSyncReplicas: 1,
                     settings: LogConfiguration()), nodeID: 1)
         }
         fixture.settle()
@@ -79,6 +79,17 @@ struct IdleFollowerTests {
         let broker = try idle()
         broker.fixture.advance(milliseconds: 10_000)
         #expect(try broker.news().isEmpty)
+    }
+
+    @Test("a follower that is not in sync is answered in time, because it joins by its next fetch")
+    func outOfSync() throws {
+        let broker = try FollowedBroker(inSync: [1])
+        try broker.poll([(0, 0)])
+        broker.fixture.advance(milliseconds: 500)
+        _ = try broker.news()
+        try broker.poll()
+        broker.fixture.advance(milliseconds: 500)
+        #expect(broker.responseCount == 2)
     }
 
     @Test("a follower that asks for another partition gets the answer that it waits for")

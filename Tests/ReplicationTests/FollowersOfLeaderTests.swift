@@ -153,6 +153,19 @@ struct FollowersOfLeaderTests {
         #expect(changes.expansionCount == 0 && changes.shrinkCount == 1)
     }
 
+    @Test("a quiet follower stays in sync while another one is away")
+    func quietBesideAbsent() throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture, inSync: [1, 2])
+        _ = try leader.takeProgress(progress(2, 0), now: .zero)
+        for seconds in 0...20 { fixture.manager.tick(now: .seconds(seconds)) }
+        try append(1, to: leader, fixture, RecordingWaiter())
+        for seconds in 21...30 { fixture.manager.tick(now: .seconds(seconds)) }
+        #expect(fixture.manager.takeEffects(now: .zero).proposals == [])
+        fixture.manager.tick(now: .seconds(31))
+        #expect(fixture.manager.takeEffects(now: .zero).proposals.count == 1)
+    }
+
     @Test("a follower that had nothing to say for long, as nothing was written, is not taken for slow")
     func quiet() throws {
         let fixture = try ReplicaFixture()

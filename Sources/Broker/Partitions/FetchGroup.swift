@@ -98,13 +98,15 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         // A batch is sent whole, but only the first of an answer may be larger than what was allowed.
         if !isFirst && item.answer.byteCount > limit { item.answer.dropRecords() }
         item.answer.topicNumber = replica.topicNumber
-        item.answer.isThrottled = isFollower && replica.assignment.isThrottledAsLeader
         if operation.terms.wantsAborted {
             item.answer.abortedTransactions = try aborted(item.part, item.answer, replica.log)
         }
+        guard let follower = operation.terms.replica else { return }
+        item.answer.isOutOfSync = !replica.assignment.inSyncReplicas.contains(follower.nodeID)
+        item.answer.isThrottled = replica.assignment.isThrottledAsLeader
         // Woken without new records: others were deleted, which the follower is to do too.
         item.answer.hasDeletion =
-            isFollower && !isFirstRead && item.part.logStartOffset >= .zero
+            !isFirstRead && item.part.logStartOffset >= .zero
             && item.part.logStartOffset < item.answer.logStartOffset
     }
 
@@ -133,6 +135,7 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         else { return nil }
         var answer = FetchAnswer(leader.log)
         answer.throttlePause = pause
+        answer.isOutOfSync = true
         return answer
     }
 

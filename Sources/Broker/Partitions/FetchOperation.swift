@@ -86,7 +86,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         leaveIdle()
         state = .reading
         isWoken = false
-        let mayWait = !isTimeUp
+        let mayWait = !isTimeUp || mayOutlastTime
         pendingGroupCount = groups.count + 1
         yield = FetchYield()
         for group in groups where group.owner !== context.broker {
@@ -132,10 +132,12 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     // Where nothing is written, fetches of followers would be answered, sent again and read again all the
     // time for nothing, the more the more partitions there are.
 
-    /// Whether time is up for a follower that has everything and knows it.
+    private var mayOutlastTime: Bool { isHeld && !hasBeenIdle && terms.replica != nil }
+
+    /// Whether time is up for a follower in sync that has everything and knows it.
     private var mayIdle: Bool {
-        yield.byteCount == 0 && isHeld && !isWoken && !hasBeenIdle && terms.replica != nil
-            && !items.contains { $0.answer.isUrgent } && session.isSettled(items)
+        yield.byteCount == 0 && mayOutlastTime && !isWoken
+            && !items.contains { $0.answer.isUrgent || $0.answer.isOutOfSync } && session.isSettled(items)
     }
 
     private func beginIdling() {

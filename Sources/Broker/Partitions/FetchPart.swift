@@ -73,6 +73,8 @@ struct FetchAnswer: Sendable {
     var preferredReplica: Int32?
     /// The follower has records that were deleted here.
     var hasDeletion = false
+    /// The follower is not in sync, and joins only by a fetch.
+    var isOutOfSync = false
     /// See `PartitionAssignment.topicNumber`.
     var topicNumber = 0
     /// Where the client's log and this one part ways.

@@ -9,6 +9,7 @@ import argparse
 import json
 import os
 import signal
+import struct
 import subprocess
 import sys
 import time
@@ -17,12 +18,14 @@ import urllib.request
 import confluent_kafka
 from confluent_kafka import admin
 
+import frames
 from brokers import Cluster, wait_for
 from kill import PATIENCE_SECONDS
 
 TOPIC = "near"
 SETTINGS = ["replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"]
 RATE = 2_000_000
+DELETE_RECORDS = 21
 RECORD, RECORDS = b"x" * 10_000, 1200
 
 
@@ -131,29 +134,27 @@ def check_rest(cluster):
             assert end["nextOffset"] == offset + 1, end
 
 
-def delete(cluster, offset, seconds):
-    """The answer to DeleteRecords: a low watermark, or the name of an error."""
+def delete(cluster, offset):
+    """Returns the low watermark."""
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})
     place = confluent_kafka.TopicPartition(TOPIC, 0, offset)
-    future = client.delete_records([place], request_timeout=30, operation_timeout=seconds)[place]
-    try:
-        return future.result().low_watermark
-    except confluent_kafka.KafkaException as error:
-        return error.args[0].name()
+    return client.delete_records([place], request_timeout=30, operation_timeout=20)[place].result().low_watermark
 
 
 def check_deletion(cluster):
     began = time.monotonic()
-    assert delete(cluster, 500, 20) == 500
+    assert delete(cluster, 500) == 500
     say(f"records deleted on three replicas after {1000 * (time.monotonic() - began):.0f} ms")
     process = cluster.brokers[2].process
     process.send_signal(signal.SIGSTOP)
     try:
-        found = delete(cluster, 600, 1)
+        # librdkafka might ask the paused broker for the leader, and wait until that broker is fenced.
+        body = struct.pack(">i", 1) + frames.text_field(TOPIC) + struct.pack(">iiqi", 1, 0, 600, 500)
+        code, = struct.unpack(">h", frames.request(cluster.brokers[0].bootstrap, DELETE_RECORDS, 0, body)[-2:])
     finally:
         process.send_signal(signal.SIGCONT)
-    assert found == "REQUEST_TIMED_OUT", found
-    assert delete(cluster, 600, 20) == 600
+    assert code == confluent_kafka.KafkaError.REQUEST_TIMED_OUT, code
+    assert delete(cluster, 600) == 600
 
 
 def check_reports(program, cluster):
@@ -162,8 +163,8 @@ def check_reports(program, cluster):
     wait_for("a replica that is not in sync", lambda: metric(first, "dmq_under_replicated_partitions") == 1)
     assert metric(first, "dmq_at_min_isr_partitions") >= 1
     for broker in cluster.brokers[:2]:
-        found = status(broker)
-        assert (found["underReplicatedPartitions"], found["atMinIsrPartitions"]) == (1, 1), found
+        wait_for("the metadata", lambda broker=broker: status(broker)["underReplicatedPartitions"] == 1)
+        assert status(broker)["atMinIsrPartitions"] == 1
     code, text = command(program, first, "cluster", "health")
     assert code == 1 and f"{TOPIC}-0 is not in sync on broker 3; after another failure" in text, text
     say(text.strip())
@@ -171,15 +172,17 @@ def check_reports(program, cluster):
     assert code == 0 and "under-replicated, at min ISR" in text, text
 
 
+def set_rate(program, cluster, rate):
+    code, text = command(
+        program, cluster.brokers[0], "config", "set", "--broker", "1", f"leader.replication.throttled.rate={rate}")
+    assert code == 0, text
+
+
 def check_throttle(program, cluster):
     last = cluster.brokers[2]
     last.kill()
     check_reports(program, cluster)
-    for number in (1, 2):
-        code, text = command(
-            program, cluster.brokers[0], "config", "set", "--broker", f"{number}",
-            f"leader.replication.throttled.rate={RATE}")
-        assert code == 0, text
+    set_rate(program, cluster, RATE)
     produce(cluster, [RECORD] * RECORDS)
     began = time.monotonic()
     last.start()
@@ -196,12 +199,10 @@ def check_throttle(program, cluster):
     # A second's worth may come at once, and the last answer is not waited for.
     assert seconds > (byte_count - 3 * RATE) / RATE, "the throttle was not kept to"
     assert lags and max(lags) <= RECORDS + 10
-    # Replicas that are in sync are not throttled.
-    began = time.monotonic()
+    # Replicas that are in sync are not throttled: at this rate they would need hours.
+    set_rate(program, cluster, 1000)
     produce(cluster, [RECORD] * RECORDS)
-    seconds = time.monotonic() - began
-    say(f"in sync: {byte_count / 1e6:.0f} MB with acks=all in {seconds:.1f} s")
-    assert seconds < 0.8 * byte_count / RATE, "replicas that are in sync were throttled"
+    assert len(status(cluster.brokers[0])["partitions"][0]["isr"]) == 3
 
 
 def main():
