@@ -380,7 +380,7 @@ extension ClusterSimulation: CheckedCluster {
     /// can be added to the in-sync replicas by a request that was sent before the disk was replaced.
     private func hasDisk(_ id: Int32, _ partition: PartitionImage) -> Bool {
         guard let told = partition.directory(of: id), !told.isReserved,
-            let actual = servers[Int(id) - 1].node?.directoryID
+            let actual = servers[Int(id) - 1].directoryID
         else { return true }
         return told == actual
     }

@@ -1,4 +1,5 @@
 import Base
+import RecordFormat
 import SimulationKit
 import SystemIO
 
@@ -13,7 +14,9 @@ final class SimulatedServer {
     var pace: SimulatedAppendQueue.Pace { didSet { node?.setPace(pace) } }
     private let usualPace: SimulatedAppendQueue.Pace
     /// Nil while nothing runs on it.
-    var node: SimulatedNode?
+    var node: SimulatedNode? { didSet { directoryID = node?.directoryID ?? directoryID } }
+    /// Of the disk that the last process has found.
+    private(set) var directoryID: DirectoryID?
     /// While it is off, not even connections are refused.
     var hasPower = true
     /// Its disk has lost or changed synced bytes, and is to be replaced.
