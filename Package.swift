@@ -268,3 +268,7 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// SwiftPM builds all targets for a run of any tests. tools/test names those that a run does not need.
+let omitted = Set(Context.environment["DMQ_OMIT_TARGETS"]?.split(separator: " ").map(String.init) ?? [])
+package.targets.removeAll { omitted.contains($0.name) }
