@@ -35,20 +35,27 @@ public struct PartitionImage: Equatable, Sendable {
         let addingReplicas: [Int32]
         let eligibleLeaders: [Int32]
         let lastKnownLeaders: [Int32]
+        let crashedReplicas: [CrashedReplica]
 
         /// Nil when all are empty.
-        init?(removing: [Int32], adding: [Int32], eligible: [Int32], lastKnown: [Int32]) {
+        init?(
+            removing: [Int32], adding: [Int32], eligible: [Int32], lastKnown: [Int32],
+            crashed: [CrashedReplica]
+        ) {
             if removing.isEmpty && adding.isEmpty && eligible.isEmpty && lastKnown.isEmpty { return nil }
             removingReplicas = removing
             addingReplicas = adding
             eligibleLeaders = eligible
             lastKnownLeaders = lastKnown
+            // Kafka's controller changes the eligible leaders without this field.
+            crashedReplicas = crashed.filter { eligible.contains($0.nodeID) }
         }
 
         static func == (left: Rare, right: Rare) -> Bool {
             left.removingReplicas == right.removingReplicas && left.addingReplicas == right.addingReplicas
                 && left.eligibleLeaders == right.eligibleLeaders
                 && left.lastKnownLeaders == right.lastKnownLeaders
+                && left.crashedReplicas == right.crashedReplicas
         }
     }
 
@@ -65,6 +72,8 @@ public struct PartitionImage: Equatable, Sendable {
     /// Replicas that are not in sync and have all committed records, so that they may become leader (ELR,
     /// KIP-966).
     public var eligibleLeaders: [Int32] { rare?.eligibleLeaders ?? [] }
+    /// Those of the eligible leaders whose brokers have crashed.
+    public var crashedReplicas: [CrashedReplica] { rare?.crashedReplicas ?? [] }
     /// The last leader, while the partition has none (KIP-966).
     public var lastKnownLeaders: [Int32] { rare?.lastKnownLeaders ?? [] }
 
@@ -94,7 +103,8 @@ public struct PartitionImage: Equatable, Sendable {
         rare = Rare(
             removing: record.removingReplicas, adding: record.addingReplicas,
             eligible: record.eligibleLeaderReplicas ?? [],
-            lastKnown: record.lastKnownEligibleLeaderReplicas ?? [])
+            lastKnown: record.lastKnownEligibleLeaderReplicas ?? [],
+            crashed: CrashedReplicasField.read(record.unknownTaggedFields) ?? [])
     }
 
     /// The memory of the other where both say the same: neighbouring partitions often do.
@@ -128,7 +138,8 @@ public struct PartitionImage: Equatable, Sendable {
                 removing: change.removingReplicas ?? removingReplicas,
                 adding: change.addingReplicas ?? addingReplicas,
                 eligible: change.eligibleLeaderReplicas ?? eligibleLeaders,
-                lastKnown: change.lastKnownEligibleLeaderReplicas ?? lastKnownLeaders)
+                lastKnown: change.lastKnownEligibleLeaderReplicas ?? lastKnownLeaders,
+                crashed: CrashedReplicasField.read(change.unknownTaggedFields) ?? crashedReplicas)
         }
     }
 
@@ -154,7 +165,7 @@ public struct PartitionImage: Equatable, Sendable {
         topicID: TopicID, partition: Int32, _ version: MetadataVersion
     ) -> PartitionRecord {
         let hasEligible = version >= .withEligibleLeaders
-        return PartitionRecord(
+        var record = PartitionRecord(
             partitionID: partition, topicID: topicID, replicas: replicas, inSyncReplicas: inSyncReplicas,
             removingReplicas: removingReplicas, addingReplicas: addingReplicas, leader: leader,
             leaderRecoveryState: leaderRecoveryState.rawValue, leaderEpoch: leaderEpoch,
@@ -162,5 +173,9 @@ public struct PartitionImage: Equatable, Sendable {
             eligibleLeaderReplicas: hasEligible && !eligibleLeaders.isEmpty ? eligibleLeaders : nil,
             lastKnownEligibleLeaderReplicas: hasEligible && !lastKnownLeaders.isEmpty
                 ? lastKnownLeaders : nil)
+        if hasEligible, !crashedReplicas.isEmpty {
+            record.unknownTaggedFields = [CrashedReplicasField.make(crashedReplicas)]
+        }
+        return record
     }
 }

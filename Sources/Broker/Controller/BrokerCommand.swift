@@ -135,12 +135,16 @@ extension AlterPartition: BrokerCommand {
                 .init(
                     topicID: topicID,
                     partitions: changes.map { change in
-                        .init(
+                        var data = AlterPartitionRequest.PartitionData(
                             partitionIndex: change.partition, leaderEpoch: change.leaderEpoch,
                             newInSyncReplicasWithEpochs: change.inSyncReplicas.sorted { $0.key < $1.key }
                                 .map { .init(brokerID: $0.key, brokerEpoch: $0.value ?? -1) },
                             leaderRecoveryState: change.leaderRecoveryState.rawValue,
                             partitionEpoch: change.partitionEpoch)
+                        if let report = change.report {
+                            data.unknownTaggedFields = [LogEndField.make(report)]
+                        }
+                        return data
                     })
             })
     }

@@ -24,12 +24,14 @@ enum ReplicaStateHandlers {
                 for broker in partition.newInSyncReplicasWithEpochs {
                     inSync[broker.brokerID] = broker.brokerEpoch < 0 ? .some(nil) : broker.brokerEpoch
                 }
-                return AlterPartition.Change(
+                var change = AlterPartition.Change(
                     topicID: topic.topicID, partition: partition.partitionIndex,
                     leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch,
                     inSyncReplicas: inSync,
                     leaderRecoveryState: LeaderRecoveryState(rawValue: partition.leaderRecoveryState)
                         ?? .recovered)
+                change.report = LogEndField.read(partition.unknownTaggedFields)
+                return change
             }
         }
         let command = AlterPartition(

@@ -55,6 +55,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Called when the settings or quotas in the metadata have changed.
     var settingsChanged: (SettingValues, ClientQuotasImage) -> Void = { _, _ in }
     private let messenger: ReplicaMessenger
+    private let logEnds: LogEndReporter
     private let flusher: LogFlusher
     private let pacer: SyncPacer
     /// The lane has its logs and follows the metadata.
@@ -98,6 +99,7 @@ final class BrokerLane: @unchecked Sendable {
         mover = ReplicaMover(core, copier: shared.copier)
         producerIDs = ProducerIDs(core, controller)
         messenger = ReplicaMessenger(core, controller)
+        logEnds = LogEndReporter(core, controller)
         handover = Handover(core)
         mover.moved = { [unowned self] in reportDirectory(of: $0) }
         // Clients may ask any lane for leaders.
@@ -270,6 +272,7 @@ final class BrokerLane: @unchecked Sendable {
         assignment.topicNumber = topicNumber
         take(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
+        logEnds.note(partition, image)
     }
 
     /// Coordinators move with the leadership of their partitions.

@@ -2,7 +2,8 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A leader reports which replicas are in sync with it (KIP-497, KIP-841).
+/// A leader reports which replicas are in sync with it (KIP-497, KIP-841); or, while there is no
+/// leader, a crashed replica reports where its log ends.
 public struct AlterPartition: ControllerCommand {
     /// The report about one partition.
     public struct Change: Hashable, Sendable {
@@ -13,6 +14,8 @@ public struct AlterPartition: ControllerCommand {
         /// Node IDs with the epochs of the brokers (KIP-903); nil: not known.
         public var inSyncReplicas: [Int32: Int64?]
         public var leaderRecoveryState: LeaderRecoveryState
+        /// Of a crashed replica, which names no in-sync replicas.
+        public var report: LogEndReport?
 
         public init(
             topicID: TopicID, partition: Int32, leaderEpoch: LeaderEpoch, partitionEpoch: Int32,
@@ -107,7 +110,7 @@ public struct AlterPartition: ControllerCommand {
                 let after = record.map { before.applying($0) } ?? before
                 // The change may end a reassignment that takes the lead from this broker, or let it stop.
                 result =
-                    after.leader == brokerID
+                    after.leader == brokerID || change.report != nil
                     ? .success(AlteredPartition(after))
                     : .failure(
                         CommandRefusal(.newLeaderElected, "broker \(after.leader) leads it from now on"))
@@ -138,6 +141,10 @@ public struct AlterPartition: ControllerCommand {
         _ change: Change, _ partition: PartitionImage, _ rules: ReplicationRules.Topic, _ image: MetadataImage
     ) -> PartitionTransition {
         var transition = PartitionTransition(partition, change.topicID, change.partition, rules, image)
+        if let report = change.report {
+            transition.reported = (brokerID, report)
+            return transition
+        }
         var inSync = partition.replicas.filter { change.inSyncReplicas.keys.contains($0) }
         // A leader that is about to stop hands over as soon as another replica is in sync.
         if inSync.count > 1, !image.canLead(brokerID, partition) { inSync.removeAll { $0 == brokerID } }
@@ -152,6 +159,13 @@ public struct AlterPartition: ControllerCommand {
     private func check(
         _ change: Change, _ partition: PartitionImage, _ image: MetadataImage
     ) throws(CommandRefusal) {
+        if change.report != nil {
+            // The partition epoch grows with the reports of other replicas, and does not matter.
+            if partition.leader == PartitionImage.noLeader, change.leaderEpoch == partition.leaderEpoch {
+                return
+            }
+            throw CommandRefusal(.fencedLeaderEpoch, "a leader was elected since the end of the log was read")
+        }
         try checkEpochs(change, partition)
         let named = change.inSyncReplicas
         guard !named.isEmpty, named.keys.allSatisfy({ partition.replicas.contains($0) }),

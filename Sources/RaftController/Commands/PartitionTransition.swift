@@ -9,7 +9,8 @@ internal import RecordFormat
 /// | --- | --- | --- |
 /// | `min.insync.replicas` or more | none | the present one, or the first in sync, if active |
 /// | fewer | those that have left since there were enough | the same |
-/// | none | the same | the first of them that is active; it alone is in sync |
+/// | none | the same | the first of them that is active and has not crashed; it alone is in sync |
+/// | none | the same, and the active ones have crashed | the one with the longest log (`LogComparison`) |
 /// | none, and none is eligible | none | the last leader once it is active: it may lack records |
 ///
 /// Where eligible leaders are not tracked, the last replica in sync stays in sync though it is not active.
@@ -52,6 +53,8 @@ struct PartitionTransition {
     /// A broker that may not lead from now on, though the image says so.
     var departing: Int32?
     var loss: Loss?
+    /// What a crashed replica has just said of its log.
+    var reported: (replica: Int32, report: LogEndReport)?
     /// Where the replica of a broker lies from now on.
     var newDirectory: (replica: Int32, directory: DirectoryID)?
     /// The leader stays in sync and leads if no other replica can, though its broker is about to stop.
@@ -154,7 +157,10 @@ struct PartitionTransition {
     }
 
     private func choose(_ next: Reassignment, _ complete: CompleteReplicas) -> Choice {
-        func isCandidate(_ replica: Int32) -> Bool { complete.mayLead(replica) && isActive(replica) }
+        let crashed = LogComparison(replicas: complete.inSync.isEmpty ? crashedReplicas(complete) : [])
+        func isCandidate(_ replica: Int32) -> Bool {
+            complete.mayLead(replica) && isActive(replica) && !crashed.includes(replica)
+        }
         let present = partition.leader
         if election == .preferred, let first = next.replicas.first, isCandidate(first) {
             return Choice(leader: first)
@@ -163,6 +169,10 @@ struct PartitionTransition {
         if let first = next.replicas.first(where: isCandidate) { return Choice(leader: first) }
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {
             return Choice(leader: present, isKept: true)
+        }
+        let waits = complete.eligible.count > 1 && election != .unclean && reported?.report.isOverdue != true
+        if let longest = waits ? crashed.winner(isActive) : crashed.bestActive(isActive) {
+            return Choice(leader: longest)
         }
         if complete.inSync.isEmpty, complete.eligible.isEmpty, let last = lastLeader,
             next.replicas.contains(last), isActive(last)
@@ -173,6 +183,15 @@ struct PartitionTransition {
             return Choice(leader: any, isUnclean: true)
         }
         return Choice()
+    }
+
+    private func crashedReplicas(_ complete: CompleteReplicas) -> [CrashedReplica] {
+        complete.eligible.compactMap { replica in
+            if loss == .unsyncedRecords(replica) { return CrashedReplica(nodeID: replica) }
+            var known = partition.crashedReplicas.first { $0.nodeID == replica }
+            if let reported, reported.replica == replica { known?.logEnd = reported.report.logEnd }
+            return known
+        }
     }
 
     /// The replica that led last, and has more than the others if all may have lost records.
@@ -201,6 +220,12 @@ struct PartitionTransition {
         if !Self.isSame(complete.eligible, partition.eligibleLeaders) {
             record.eligibleLeaderReplicas = complete.eligible
         }
+        let hasLeader = choice.leader != PartitionImage.noLeader
+        // Logs change while there is a leader.
+        let crashed = crashedReplicas(complete).map { hasLeader ? CrashedReplica(nodeID: $0.nodeID) : $0 }
+        if crashed != partition.crashedReplicas {
+            record.unknownTaggedFields = [CrashedReplicasField.make(crashed)]
+        }
         let last = lastKnownLeaders(choice)
         if last != partition.lastKnownLeaders { record.lastKnownEligibleLeaderReplicas = last }
         // A replica that has left, or is not in sync any more, learns it by a new epoch: a leader that has
@@ -208,7 +233,6 @@ struct PartitionTransition {
         let isFewer =
             !partition.replicas.allSatisfy(next.replicas.contains)
             || !partition.inSyncReplicas.allSatisfy(complete.inSync.contains)
-        let hasLeader = choice.leader != PartitionImage.noLeader
         if choice.leader != partition.leader || hasLeader && (isFewer || choice.isUnclean || startsEpoch) {
             record.leader = choice.leader
         }

@@ -68,6 +68,10 @@ extension BrokerSettings {
     public static let replicaLagMilliseconds = BrokerSetting<Int64>(
         "replica.lag.time.max.ms", default: 10_000, .atLeast(1), .milliseconds,
         meaning: "a follower that has not reached the log's end for so long is not in sync any more")
+    public static let replicaComparisonMilliseconds = BrokerSetting<Int64>(
+        "dmq.replica.comparison.timeout.ms", default: 30_000, .atLeast(0), .milliseconds,
+        meaning: "how long a crashed replica waits for another eligible leader to compare logs with, before"
+            + " it leads anyway")
     public static let replicaFetchWaitMilliseconds = BrokerSetting<Int>(
         "replica.fetch.wait.max.ms", default: 500, .atLeast(1), .milliseconds,
         meaning: "how long a follower's fetch waits at the leader for new records; longer if there were none"
@@ -122,7 +126,8 @@ extension BrokerSettings {
             snapshotMilliseconds.descriptor, metadataSegmentBytes.descriptor,
             metadataSegmentMilliseconds.descriptor, metadataRetentionBytes.descriptor,
             metadataRetentionMilliseconds.descriptor, metadataIdleMilliseconds.descriptor,
-            replicaLagMilliseconds.descriptor, replicaFetchWaitMilliseconds.descriptor,
+            replicaLagMilliseconds.descriptor, replicaComparisonMilliseconds.descriptor,
+            replicaFetchWaitMilliseconds.descriptor,
             replicaFetchMinimumBytes.descriptor, replicaFetchMaximumBytes.descriptor,
             replicaFetchResponseBytes.descriptor, replicaFetchBackoffMilliseconds.descriptor,
             replicaSocketMilliseconds.descriptor, replicaFetchers.descriptor,

@@ -53,6 +53,8 @@ private let stories = [
             (.fence(1), "2: 2 3", "2: 2 3"), (.fence(2), "3: 3, eligible 2", "3: 3"),
             (.restart(2), "3: 3, eligible 2", "3: 3"),
             (.restart(3), "none: , eligible 2 3, last 3", "none: 3"),
+            (.logEnd(2, epoch: 1, offset: 7), "none: , eligible 2 3, last 3", "none: 3"),
+            (.logEnd(3, epoch: 1, offset: 7), "none: , eligible 2 3, last 3", "none: 3"),
             (.heartbeat(2), "2: 2, eligible 3", "none: 3"),
         ]),
     Story(

@@ -52,6 +52,8 @@ struct PartitionFixture {
         case start(Int32, isClean: Bool)
         /// A broker's process starts after a crash, with all records that it had synced.
         case restart(Int32)
+        /// A crashed replica says where its log ends.
+        case logEnd(Int32, epoch: Int32, offset: Int64, isOverdue: Bool = false)
         /// A started broker has caught up with the metadata.
         case heartbeat(Int32)
         /// A broker asks twice whether it may stop, and does.
@@ -69,6 +71,9 @@ struct PartitionFixture {
         case .fence(let id): _ = try run(FenceBroker(brokerID: id))
         case .start(let id, let isClean): try register(id, isClean: isClean, syncedEpoch: nil)
         case .restart(let id): try register(id, isClean: false, syncedEpoch: epoch(id))
+        case .logEnd(let id, let last, let offset, let isOverdue):
+            let end = LogEnd(epoch: LeaderEpoch(last), offset: Offset(offset))
+            _ = try run(report(LogEndReport(end, isOverdue: isOverdue), of: id))
         case .heartbeat(let id): _ = try run(BrokerHeartbeat(brokerID: id, brokerEpoch: epoch(id)))
         case .stop(let id):
             let request = BrokerHeartbeat(brokerID: id, brokerEpoch: epoch(id), wantsShutDown: true)
@@ -110,6 +115,14 @@ struct PartitionFixture {
                         partitionEpoch: partition.partitionEpoch,
                         inSyncReplicas: Dictionary(uniqueKeysWithValues: replicas.map { ($0, epoch($0)) }))
                 ]))[0].result
+    }
+
+    func report(_ report: LogEndReport, of id: Int32) -> AlterPartition {
+        var change = AlterPartition.Change(
+            topicID: topic.id, partition: 0, leaderEpoch: partition.leaderEpoch,
+            partitionEpoch: partition.partitionEpoch, inSyncReplicas: [:])
+        change.report = report
+        return AlterPartition(brokerID: id, brokerEpoch: epoch(id), changes: [change])
     }
 
     /// The leader, the in-sync replicas, and what else is known: `1: 1 2, eligible 3, last 1, recovering`.

@@ -1,0 +1,76 @@
+"""All in-sync replicas crash at once, and one disk loses synced records: outage.py --program DMQ --directory D."""
+
+import argparse
+import os
+import signal
+
+from confluent_kafka import admin
+
+from brokers import Cluster, wait_for
+from kill import PATIENCE_SECONDS
+from replicas import TOPIC, Reader, command, online_count, produce, status
+
+VALUES = [b"%d" % number for number in range(2000)]
+
+
+def partition(cluster):
+    return status(cluster.brokers[0])["partitions"][0]
+
+
+def crash(cluster):
+    """Kills all brokers, so that 1 and 2 were the last in sync."""
+    first, second, third = cluster.brokers
+    wait_for("all replicas", lambda: len(partition(cluster)["isr"]) == 3)
+    third.kill()
+    wait_for("two replicas", lambda: len(partition(cluster)["isr"]) == 2)
+    produce(cluster, VALUES)
+    first.process.send_signal(signal.SIGSTOP)
+    second.kill()
+    first.kill()
+
+
+def start_without_second(cluster, timeout_seconds):
+    first, _, third = cluster.brokers
+    first.command[-1] = f"dmq.replica.comparison.timeout.ms={timeout_seconds * 1000}"
+    first.start()
+    third.start()
+    wait_for("broker 2 to be fenced", lambda: online_count(first) == 2 and 2 not in partition(cluster)["isr"])
+
+
+def check_records(cluster, values):
+    reader = Reader(cluster, "any")
+    assert reader.take(len(values)) == values
+    reader.consumer.close()
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--program", required=True)
+    parser.add_argument("--directory", required=True)
+    options = parser.parse_args()
+    cluster = Cluster(options.program, options.directory, ["offsets.topic.num.partitions=1"], 3, replication=[])
+    cluster.brokers[0].command += ["--set", "dmq.replica.comparison.timeout.ms=0"]
+    cluster.start()
+    wait_for("three brokers", lambda: all(online_count(broker) == 3 for broker in cluster.brokers))
+    for level in ("metadata.version=25", "eligible.leader.replicas.version=1"):
+        code, text = command(options.program, cluster.brokers[0], "cluster", "features", "--set", level)
+        assert code == 0, text
+    client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    client.create_topics([admin.NewTopic(TOPIC, 1, replica_assignment=[[1, 2, 3]])])[TOPIC].result()
+    produce(cluster, [b"first"])
+
+    crash(cluster)
+    os.truncate(f"{options.directory}/1/{TOPIC}-0/{0:020}.log", 1000)
+    start_without_second(cluster, 2 * PATIENCE_SECONDS)
+    assert partition(cluster)["isr"] == [], "the damaged replica leads"
+    cluster.brokers[1].start()
+    check_records(cluster, [b"first"] + VALUES)
+
+    # A replica that does not return is waited for no longer than the setting says.
+    crash(cluster)
+    start_without_second(cluster, 1)
+    check_records(cluster, [b"first"] + 2 * VALUES)
+
+
+if __name__ == "__main__":
+    main()
