@@ -11,6 +11,7 @@ internal import RecordFormat
 public enum CrashedReplicasField {
     private static let tag: UInt32 = 10_000
 
+    /// The field that lists these replicas, in place of those listed before.
     public static func make(_ replicas: [CrashedReplica]) -> UnknownTaggedField {
         var writer = ByteWriter()
         for replica in replicas {
