@@ -194,7 +194,7 @@ extension LeaderReplica {
         for index in followers.indices {
             if inSync.committed.contains(followers[index].nodeID) {
                 // A follower that has everything does not fetch again for longer than it may lag.
-                let hasAll = followers[index].durableEndOffset(isSynced: isSynced) >= log.writtenEndOffset
+                let hasAll = followers[index].hasAll(upTo: log.writtenEndOffset, isSynced: isSynced)
                 followers[index].beginLag(now, caughtUp: hasAll ? now : isNew ? last : nil)
             }
             updateCount(index, now: now)
@@ -209,7 +209,7 @@ extension LeaderReplica {
         if inSync.pending != nil { return true }
         let endOffset = log.writtenEndOffset
         return followers.contains {
-            !inSync.committed.contains($0.nodeID) || $0.durableEndOffset(isSynced: isSynced) < endOffset
+            !inSync.committed.contains($0.nodeID) || !$0.hasAll(upTo: endOffset, isSynced: isSynced)
         }
     }
 
@@ -218,7 +218,7 @@ extension LeaderReplica {
     private func proposeAddition(_ index: Int, _ now: Duration) {
         let joining = followers[index]
         guard !inSync.committed.contains(joining.nodeID), inSync.mayPropose(now), mayJoin(joining),
-            joining.durableEndOffset(isSynced: isSynced) >= max(log.highWatermark, leaderEpochStartOffset),
+            joining.hasAll(upTo: max(log.highWatermark, leaderEpochStartOffset), isSynced: isSynced),
             isCaughtUp(joining, now)
         else { return }
         propose { $0.nodeID == joining.nodeID || inSync.committed.contains($0.nodeID) }

@@ -26,6 +26,11 @@ struct RemoteReplica {
     /// The offset up to which the follower has the log as durably as an acknowledgement promises.
     func durableEndOffset(isSynced: Bool) -> Offset { isSynced ? syncedEndOffset : logEndOffset }
 
+    /// Whether the follower has all of the leader's records, as durably as an acknowledgement promises.
+    func hasAll(upTo leaderEndOffset: Offset, isSynced: Bool) -> Bool {
+        durableEndOffset(isSynced: isSynced) >= leaderEndOffset
+    }
+
     /// Takes over what a request says, unless a later one has arrived before it: the report of a sync goes
     /// another way than the fetch that waits for records, and may overtake it.
     /// - Parameter leaderEndOffset: up to which the follower could have read.
@@ -42,12 +47,11 @@ struct RemoteReplica {
         logEndOffset = progress.fetchOffset
         syncedEndOffset = min(progress.syncedEndOffset ?? progress.fetchOffset, progress.fetchOffset)
         logStartOffset = progress.logStartOffset
-        let endOffset = durableEndOffset(isSynced: isSynced)
-        if endOffset >= leaderEndOffset {
+        if hasAll(upTo: leaderEndOffset, isSynced: isSynced) {
             caughtUpTime = now
             mark = nil
         } else if let reached = mark {
-            guard endOffset >= reached.endOffset else { return }
+            guard hasAll(upTo: reached.endOffset, isSynced: isSynced) else { return }
             caughtUpTime = max(caughtUpTime ?? reached.time, reached.time)
             mark = (leaderEndOffset, now)
         } else {
@@ -63,7 +67,7 @@ struct RemoteReplica {
 
     /// The time since the follower had everything, zero if it has; nil if that never was, or is not known.
     func lag(behind leaderEndOffset: Offset, isSynced: Bool, now: Duration) -> Duration? {
-        if durableEndOffset(isSynced: isSynced) >= leaderEndOffset { return .zero }
+        if hasAll(upTo: leaderEndOffset, isSynced: isSynced) { return .zero }
         return caughtUpTime.map { now - $0 }
     }
 

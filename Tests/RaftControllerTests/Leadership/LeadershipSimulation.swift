@@ -34,10 +34,13 @@ final class LeadershipSimulation {
     private var generator: SeededGenerator
     private var policy = CommandPolicy(rules: .permissive)
     private var offset: Int64 = 1000
-    private var nextRecord = 0
+    /// The leader epoch in which each record was appended. A record is an index of this list.
+    private var recordEpochs: [LeaderEpoch] = []
     /// What happened to each partition.
     private(set) var history: [Place: [String]] = [:]
     private(set) var elections = 0
+    /// Elections that have passed over an eligible replica because its disk has lost committed records.
+    private(set) var savingComparisons = 0
     private(set) var refusals: [ErrorCode: Int] = [:]
 
     init(seed: UInt64, tracksEligibleLeaders: Bool, allowsUncleanLeaders: Bool) throws {
@@ -90,8 +93,9 @@ final class LeadershipSimulation {
     /// - Parameters:
     ///   - lost: brokers that the command says have lost records.
     ///   - reported: brokers that it says are in sync.
+    ///   - endsWait: it lets a crashed replica lead without a comparison of logs.
     func run<Command: ControllerCommand>(
-        _ command: Command, lost: Set<Int32> = [], reported: Set<Int32> = []
+        _ command: Command, lost: Set<Int32> = [], reported: Set<Int32> = [], endsWait: Bool = false
     ) throws -> Command.Outcome {
         var context = decisionContext(nextOffset: offset, policy: policy, seed: generator.next())
         let decision = try command.decide(image, &context)
@@ -105,8 +109,12 @@ final class LeadershipSimulation {
             let before = partition(place)
             try image.apply(record)
             history[place, default: []].append("\(Command.self) lost \(lost): \(partition(place).summary)")
+            let rules = PartitionRules(
+                tracksEligibleLeaders: tracksEligibleLeaders, allowsUncleanLeaders: allowsUncleanLeaders,
+                configuredMinimum: configuredMinimum(place.topic), lost: lost, reported: reported,
+                endsWait: endsWait)
             do {
-                try check(place, before, lost, reported)
+                try check(place, before, rules)
             } catch {
                 let events = history[place, default: []].suffix(20).joined(separator: "\n")
                 throw PartitionRules.Violation(
@@ -116,20 +124,19 @@ final class LeadershipSimulation {
         return decision.outcome
     }
 
-    private func check(
-        _ place: Place, _ before: PartitionImage, _ lost: Set<Int32>, _ reported: Set<Int32>
-    ) throws {
+    private func check(_ place: Place, _ before: PartitionImage, _ rules: PartitionRules) throws {
         let after = partition(place)
         guard var model = models[place] else { return }
-        let rules = PartitionRules(
-            tracksEligibleLeaders: tracksEligibleLeaders, allowsUncleanLeaders: allowsUncleanLeaders,
-            configuredMinimum: configuredMinimum(place.topic), lost: lost, reported: reported)
         let isActing = isActing(after.leader)
         let records = model.logs[after.leader] ?? []
         if try rules.check(before, after, model, records: isActing ? records : nil) {
             model.committed = Array(records.prefix(PartitionModel.shared(records, model.committed)))
         }
-        if after.leader >= 0, after.leader != before.leader { elections += 1 }
+        if after.leader >= 0, after.leader != before.leader {
+            elections += 1
+            let isPassedOver = before.crashedReplicas.contains { $0.logEnd != nil && model.isDamaged($0.nodeID) }
+            if isPassedOver { savingComparisons += 1 }
+        }
         if isActing { model.logs[after.leader] = records }
         model.logs = model.logs.filter { after.replicas.contains($0.key) }
         models[place] = model
@@ -143,10 +150,10 @@ final class LeadershipSimulation {
 
     /// Gives a command that may be refused.
     func attempt<Command: ControllerCommand>(
-        _ command: Command, lost: Set<Int32> = [], reported: Set<Int32> = []
+        _ command: Command, lost: Set<Int32> = [], reported: Set<Int32> = [], endsWait: Bool = false
     ) throws -> Command.Outcome? {
         do {
-            return try run(command, lost: lost, reported: reported)
+            return try run(command, lost: lost, reported: reported, endsWait: endsWait)
         } catch let refusal as CommandRefusal {
             refusals[refusal.code, default: 0] += 1
             return nil
@@ -162,8 +169,8 @@ final class LeadershipSimulation {
         else { return }
         if !completely {
             for _ in 0..<below(3) {
-                nextRecord += 1
-                log.append(nextRecord)
+                log.append(recordEpochs.count)
+                recordEpochs.append(partition.leaderEpoch)
             }
         }
         model.logs[partition.leader] = log
@@ -204,6 +211,25 @@ final class LeadershipSimulation {
         }
     }
 
+    /// A broker says where its logs end, for partitions that wait for a comparison of crashed replicas.
+    func reportLogEnds(_ id: Int32, isOverdue: Bool) throws {
+        guard let node = nodes[id], isActing(id) else { return }
+        for place in places {
+            let partition = partition(place)
+            guard partition.leader < 0, partition.crashedReplicas.contains(where: { $0.nodeID == id }),
+                let topic = image.topics.id(named: place.topic), let log = models[place]?.logs[id]
+            else { continue }
+            var change = AlterPartition.Change(
+                topicID: topic, partition: place.number, leaderEpoch: partition.leaderEpoch,
+                partitionEpoch: partition.partitionEpoch, inSyncReplicas: [:])
+            let epoch: LeaderEpoch = log.last.map { recordEpochs[$0] } ?? .none
+            change.report = LogEndReport(
+                LogEnd(epoch: epoch, offset: Offset(Int64(log.count))), isOverdue: isOverdue)
+            _ = try attempt(
+                AlterPartition(brokerID: id, brokerEpoch: node.epoch, changes: [change]), endsWait: isOverdue)
+        }
+    }
+
     // MARK: Brokers
 
     func kill(_ id: Int32) {
@@ -230,7 +256,7 @@ final class LeadershipSimulation {
 
     /// Starts a process that has ended. After an unclean stop records may be missing, where it is the
     /// eligible leaders that guard against that, unless the broker says that it has those that it had synced.
-    /// And a disk may have been replaced.
+    /// Even those may be missing on one damaged disk of each partition. And a disk may have been replaced.
     func start(_ id: Int32, withNewDisk isNew: Bool = false) throws {
         guard var node = nodes[id], !node.isRunning else { return }
         if isNew {
@@ -244,6 +270,9 @@ final class LeadershipSimulation {
                 models[place]?.logs[id] = nil
             } else if mayLose, let log = models[place]?.logs[id] {
                 models[place]?.logs[id] = Array(log.prefix(below(log.count + 1)))
+            } else if hasSynced, tracksEligibleLeaders, let log = models[place]?.logs[id], below(2) == 0 {
+                let keptCount = below(log.count + 1)
+                models[place]?.damage(id, keeping: keptCount)
             }
             models[place]?.forgetLostRecords(partition(place))
         }

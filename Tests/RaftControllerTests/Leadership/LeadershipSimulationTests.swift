@@ -23,7 +23,7 @@ extension LeadershipSimulation {
     func step() throws {
         let broker = Int32(1 + below(Int(Self.brokerCount)))
         let place = places[below(places.count)]
-        switch below(40) {
+        switch below(46) {
         case 0...9: copyRecords(place)
         case 10...17: try reportInSync(place)
         case 18...19: if nodes.values.count(where: \.isRunning) > 2 { kill(broker) }
@@ -40,7 +40,19 @@ extension LeadershipSimulation {
             if nodes[broker]?.isRunning == false {
                 _ = try attempt(UnregisterBroker(brokerID: broker), lost: [broker])
             }
+        case 38...42: try reportLogEnds(broker, isOverdue: below(8) == 0)
+        case 43: if below(4) == 0 { try losePower() }
         default: try changeController()
+        }
+    }
+
+    /// All brokers crash at once, and most of them start again.
+    private func losePower() throws {
+        for broker in 1...Self.brokerCount { kill(broker) }
+        for broker in 1...Self.brokerCount { _ = try attempt(FenceBroker(brokerID: broker)) }
+        for broker in 1...Self.brokerCount where below(5) > 0 {
+            try start(broker)
+            try sendHeartbeat(broker)
         }
     }
 
@@ -83,9 +95,10 @@ extension LeadershipSimulation {
                 }
                 try reportDirectories(broker)
                 try sendHeartbeat(broker)
+                try reportLogEnds(broker, isOverdue: false)
             }
             // What had its last complete replica on a disk that was replaced.
-            for outcome in try run(ElectLeaders(.unclean, nil)) where outcome.refusal != nil {
+            for outcome in try run(ElectLeaders(.unclean, nil), endsWait: true) where outcome.refusal != nil {
                 throw PartitionRules.Violation(
                     description: "\(outcome.partition): \(outcome.refusal.debugDescription)")
             }
@@ -112,6 +125,7 @@ struct LeadershipSimulationTests {
         arguments: [(true, false), (true, true), (false, false), (false, true)])
     func failures(tracksEligibleLeaders: Bool, allowsUncleanLeaders: Bool) throws {
         var elections = 0
+        var savingComparisons = 0
         var refusals: [ErrorCode: Int] = [:]
         for seed in seeds {
             let simulation = try LeadershipSimulation(
@@ -125,9 +139,11 @@ struct LeadershipSimulationTests {
                 break
             }
             elections += simulation.elections
+            savingComparisons += simulation.savingComparisons
             refusals.merge(simulation.refusals, uniquingKeysWith: +)
         }
         #expect(elections > 10 * seeds.count)
+        if tracksEligibleLeaders, !allowsUncleanLeaders, seeds.count >= 1000 { #expect(savingComparisons > 0) }
         #expect(refusals[.ineligibleReplica] ?? 0 > 0)
     }
 }

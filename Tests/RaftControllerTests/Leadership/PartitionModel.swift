@@ -10,6 +10,20 @@ struct PartitionModel {
     var logs: [Int32: [Int]]
     /// Records that producers were told are safe.
     var committed: [Int] = []
+    /// The replica whose disk lost synced records last.
+    private var damaged: Int32?
+
+    init(logs: [Int32: [Int]]) { self.logs = logs }
+
+    /// Whether a replica lacks committed records because its disk has lost them after they were synced.
+    func isDamaged(_ id: Int32) -> Bool { id == damaged && logs[id]?.starts(with: committed) == false }
+
+    /// Cuts the log of a replica, unless another replica is damaged: one damaged disk is tolerated.
+    mutating func damage(_ id: Int32, keeping count: Int) {
+        if let damaged, damaged != id, isDamaged(damaged) { return }
+        damaged = id
+        logs[id] = logs[id].map { Array($0.prefix(count)) }
+    }
 
     /// The records from the first on that two logs share.
     static func shared(_ left: [Int], _ right: [Int]) -> Int {
@@ -50,6 +64,8 @@ struct PartitionRules {
     let lost: Set<Int32>
     /// Brokers that the leader says are in sync.
     let reported: Set<Int32>
+    /// A crashed replica may lead without a comparison of logs.
+    let endsWait: Bool
 
     /// - Parameter records: of the leader; nil while its process does not run: it will register first.
     /// - Returns: whether the new leader may lack committed records.
@@ -97,10 +113,13 @@ struct PartitionRules {
                 before.eligibleLeaders.allSatisfy(lost.contains) && complete == [after.leader],
                 "only the last leader may lead where all have lost records")
         }
+        // A damaged disk is found only by a comparison with another eligible replica.
+        let isAlone = known.subtracting(lost).intersection(after.replicas) == [after.leader]
+        let isTrusted = isNew && model.isDamaged(after.leader) && (isAlone || endsWait || allowsUncleanLeaders)
         try require(
-            isComplete || isUnclean,
+            isComplete || isUnclean || isTrusted,
             "a clean leader has all \(model.committed.count) committed records, not only \(records ?? [])")
-        return isUnclean
+        return isUnclean || isTrusted
     }
 }
 
