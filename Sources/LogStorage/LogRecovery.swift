@@ -351,6 +351,10 @@ struct LogRecovery {
             if facts.end != .endOfFile {
                 segment.noteDamage(at: position, reason: reason, byteCount: fileByteCount)
             }
+            // A last segment that is too short leaves no hole: the log ends earlier.
+            if facts.end != .endOfFile || facts.reach != .last {
+                segment.firstDamagedOffset = log.logEndOffset
+            }
         }
         if facts.reach == .last {
             log.syncs.add(file)

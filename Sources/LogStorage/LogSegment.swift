@@ -25,6 +25,8 @@ final class LogSegment {
     private(set) var hasProvisionalIndex = false
     /// Where the segment is broken, if recovery found so; what follows is there but cannot be read.
     var damage: LogDamage?
+    /// From where records are unreadable or missing up to the next segment, if recovery found so.
+    var firstDamagedOffset: Offset?
 
     var byteCountSinceIndexEntry = 0
     /// Of the batches seen; nil in a sealed segment until asked for.
@@ -379,6 +381,8 @@ final class LogSegment {
         try transactionIndex.truncate(to: offset)
         let file = try self.file()
         try file.truncate(to: position)
+        damage = nil
+        firstDamagedOffset = nil
         byteCount = position
         allocatedByteCount = position
         byteCountSinceIndexEntry = 0

@@ -3,12 +3,17 @@ public import RecordFormat
 internal import SystemIO
 
 extension PartitionLog {
+    /// Where the first hole begins that recovery has found in the log. Truncating to it removes all damage.
+    public var firstDamagedOffset: Offset? {
+        damage.isEmpty ? nil : segments.all.lazy.compactMap(\.firstDamagedOffset).first
+    }
+
     /// Removes everything from `offset` on, durably: what a follower does when its leader's log parted from
     /// its own. Leader epochs that began there or later are forgotten, also where no record is removed.
     ///
     /// The log ends with its last batch then, so it may end earlier: a batch that holds `offset` is removed
-    /// whole, and of a gap that compaction left before `offset` nothing stays, because no restart would find
-    /// it.
+    /// whole, and of a gap that compaction or damage left before `offset` nothing stays, because no restart
+    /// would find it.
     /// - Returns: the new log end offset.
     @discardableResult
     public func truncate(to offset: Offset) throws(LogError) -> Offset {
@@ -63,8 +68,8 @@ extension PartitionLog {
         if offset == writtenEndOffset, segment === segments.active {
             return Cut(segmentIndex: index, position: commit.pendingPosition, endOffset: offset)
         }
-        let located = try locate(offset, in: segment, endPosition: segment.byteCount)
-        let position = located?.position ?? segment.byteCount
+        let located = try locate(offset, in: segment, endPosition: segment.readableByteCount)
+        let position = located?.position ?? segment.readableByteCount
         return Cut(
             segmentIndex: index, position: position, endOffset: try endOffset(before: position, in: segment))
     }

@@ -19,6 +19,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var fetchWaiters = FetchWaiters()
     /// Set when another role begins.
     private var hasEnded = false
+    /// Whether a leader may have heard where the log ends.
+    private var hasFetched = false
 
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
@@ -68,6 +70,17 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if isElected { FetchWaiters.wake(fetchWaiters.takeAll()) }
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
         if isSynced { log.requestSync() }
+    }
+
+    /// Cuts off damaged records and all behind them, so that they are fetched again. Otherwise the replica
+    /// would join the in-sync replicas with a hole, and might be elected.
+    ///
+    /// Only before the first fetch, and not while in sync: a leader counts on the records that it knows of.
+    func beginFetching(nodeID: Int32) throws(LogError) {
+        defer { hasFetched = true }
+        guard !hasFetched, !assignment.inSyncReplicas.contains(nodeID), let offset = log.firstDamagedOffset
+        else { return }
+        try cut(to: offset)
     }
 
     /// The log has moved to another directory.
@@ -164,8 +177,12 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         let known = log.endOffset(forLeaderEpoch: diverging.epoch)
         var endOffset = min(known?.endOffset ?? diverging.endOffset, log.logEndOffset)
         if known == nil || known?.epoch == diverging.epoch { endOffset = min(endOffset, diverging.endOffset) }
+        try cut(to: endOffset)
+    }
+
+    private func cut(to endOffset: Offset) throws(LogError) {
         if endOffset < log.logStartOffset {
-            // Nothing of this log is in the leader's.
+            // Nothing of this log stays.
             try log.truncateFullyAndStart(at: endOffset)
         } else {
             try log.truncate(to: endOffset)

@@ -177,7 +177,9 @@ public final class ReplicaManager {
         let fetcher = fetching == .start || fetching == .follow ? fetcher(of: assignment.leader) : nil
         if let fetcher, follower.fetcher === fetcher { return fetcher.revive(follower) }
         follower.fetcher?.remove(follower)
-        fetcher?.add(follower)
+        guard let fetcher else { return }
+        do { try follower.beginFetching(nodeID: context.nodeID) } catch { throw .log(partition, error) }
+        fetcher.add(follower)
     }
 
     private func fetcher(of leader: Int32) -> ReplicaFetcher {

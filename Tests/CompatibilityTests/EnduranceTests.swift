@@ -72,7 +72,8 @@ struct EnduranceTests {
     @Test("consumers read from the replica in their rack; lags are reported, and throttles are kept to")
     func replicas() throws { try run("replicas.py", []) }
 
-    @Test("after a crash of all replicas, one damaged disk loses no record")
+    @Test(
+        "a damaged follower is repaired, and after a crash of all replicas one damaged disk loses no record")
     func outage() throws { try run("outage.py", []) }
 
     @Test("metrics are those of the documentation, dashboards and alerts, and lags what consumers then read")

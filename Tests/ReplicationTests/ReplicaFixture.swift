@@ -19,8 +19,10 @@ final class ReplicaFixture {
     static let partition = TopicPartition(topic: "events", partition: 0)
     static let topicID = TopicID(UniqueID(high: 7, low: 7))
 
-    init(seed: UInt64 = 1) throws {
-        disk = SimulatedDisk(clock: clock)
+    /// - Parameter disk: of an earlier fixture, for a restart.
+    init(seed: UInt64 = 1, disk: SimulatedDisk? = nil) throws {
+        let disk = disk ?? SimulatedDisk(clock: clock)
+        self.disk = disk
         let fileSystem = disk.mount()
         var next = seed
         let logger = Logger(component: "test", minimumLevel: .debug, sink: sink)

@@ -81,11 +81,16 @@ final class LogEndReporter: @unchecked Sendable {
             var change = AlterPartition.Change(
                 topicID: topicID, partition: partition.partition, leaderEpoch: image.leaderEpoch,
                 partitionEpoch: image.partitionEpoch, inSyncReplicas: [:])
-            change.report = LogEndReport(
-                LogEnd(epoch: log.latestLeaderEpoch ?? .none, offset: log.logEndOffset), isOverdue: isOverdue)
+            change.report = LogEndReport(Self.end(of: log), isOverdue: isOverdue)
             changes.append(change)
         }
         return changes
+    }
+
+    /// A log with a hole names no epoch, so that it loses against every whole log with records.
+    private static func end(of log: PartitionLog) -> LogEnd {
+        if let offset = log.firstDamagedOffset { return LogEnd(epoch: .none, offset: offset) }
+        return LogEnd(epoch: log.latestLeaderEpoch ?? .none, offset: log.logEndOffset)
     }
 }
 

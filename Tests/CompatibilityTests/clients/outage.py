@@ -1,8 +1,12 @@
-"""All in-sync replicas crash at once, and one disk loses synced records: outage.py --program DMQ --directory D."""
+"""One disk loses synced records: of a follower, then after a crash of all.
+
+outage.py --program DMQ --directory D
+"""
 
 import argparse
 import os
 import signal
+from pathlib import Path
 
 from confluent_kafka import admin
 
@@ -43,6 +47,22 @@ def check_records(cluster, values):
     reader.consumer.close()
 
 
+def check_repair(cluster, directory):
+    """A follower that finds a damaged batch at its start has the leader's bytes when it is in sync again."""
+    third = cluster.brokers[2]
+    wait_for("all replicas", lambda: len(partition(cluster)["isr"]) == 3)
+    assert third.stop() == 0
+    wait_for("two replicas", lambda: len(partition(cluster)["isr"]) == 2)
+    log = Path(directory, "3", f"{TOPIC}-0", f"{0:020}.log")
+    whole = log.read_bytes()
+    log.write_bytes(whole[:-1] + bytes([whole[-1] ^ 1]))
+    # Recovery reads a segment without an index again.
+    log.with_suffix(".index").unlink()
+    third.start()
+    wait_for("all replicas", lambda: len(partition(cluster)["isr"]) == 3)
+    assert log.read_bytes().startswith(whole), "the follower is in sync with a damaged log"
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--program", required=True)
@@ -58,6 +78,7 @@ def main():
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     client.create_topics([admin.NewTopic(TOPIC, 1, replica_assignment=[[1, 2, 3]])])[TOPIC].result()
     produce(cluster, [b"first"])
+    check_repair(cluster, options.directory)
 
     crash(cluster)
     os.truncate(f"{options.directory}/1/{TOPIC}-0/{0:020}.log", 1000)
