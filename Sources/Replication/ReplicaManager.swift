@@ -377,7 +377,8 @@ public final class ReplicaManager {
     /// Finds followers that have fallen behind, and what is to be tried again.
     public func tick(now: Duration) {
         // After a pause of this process the fetches that came meanwhile are to be read first.
-        let wasPaused = lastTick.map { now - $0 > context.settings.maximumLag / 2 } ?? true
+        let longestGap = Self.tickInterval + context.settings.maximumLag / 2
+        let wasPaused = lastTick.map { now - $0 > longestGap } ?? true
         var watched: [LeaderReplica] = []
         swap(&watched, &context.watched)
         for leader in watched { leader.tick(now: now, before: lastTick, mayRemove: !wasPaused) }

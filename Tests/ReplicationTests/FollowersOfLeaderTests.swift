@@ -193,6 +193,16 @@ struct FollowersOfLeaderTests {
         #expect(fetch.advanced == [4])
     }
 
+    @Test("a follower is removed also if it may lag for less than two ticks")
+    func shortLag() throws {
+        let fixture = try ReplicaFixture()
+        fixture.manager.settings.maximumLag = .milliseconds(600)
+        let leader = try lead(fixture)
+        try append(1, to: leader, fixture, RecordingWaiter())
+        for tick in 0...3 { fixture.manager.tick(now: ReplicaManager.tickInterval * tick) }
+        #expect(fixture.manager.takeEffects(now: .zero).proposals.count == 1)
+    }
+
     @Test("after a pause of the leader no follower is removed")
     func pause() throws {
         let fixture = try ReplicaFixture()
