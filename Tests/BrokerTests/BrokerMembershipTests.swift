@@ -1,12 +1,12 @@
 import ClusterMetadata
 import KafkaProtocol
-import LogStorage
 import RaftController
 import RecordFormat
 import SystemIO
 import Testing
 
 @testable import Broker
+@testable import LogStorage
 
 /// A broker's membership against a controller that the test plays.
 @Suite struct BrokerMembershipTests {
@@ -92,6 +92,9 @@ import Testing
         fixture.advance(milliseconds: 1_000)
         #expect(membership.epoch == 8 && membership.state == .serving)
         #expect(fixture.sink.lines(containing: "broker not registered", "in use").count == 1)
+        let directory = try #require(fixture.core.logs.store.directories.first).directory
+        let path = LogLayout.path(directory.path, LogLayout.brokerEpochFile)
+        #expect(try BrokerEpochFile.read(path, directory.fileSystem) == 8)
     }
 
     @Test("A broker whose registration is replaced before it has seen it in the metadata registers again")
@@ -169,7 +172,7 @@ import Testing
         #expect(request.previousBrokerEpoch == -1)
     }
 
-    @Test("A node that stops writes down its broker epoch, which its next start names")
+    @Test("A node writes down its broker epoch when it starts and stops, also while it is the only one")
     func epochOfShutdown() throws {
         let directory = try TemporaryDirectory()
         for _ in 0..<2 {
@@ -177,6 +180,8 @@ import Testing
             let epoch: Int64 = BlockingCall.wait { done in
                 node.node.controller.perform { done($0?.image.brokers[$0?.core.nodeID ?? -1]?.epoch ?? -1) }
             }
+            let epochPath = directory.path + "/data/" + LogLayout.brokerEpochFile
+            #expect(try BrokerEpochFile.read(epochPath, PosixFileSystem()) == epoch)
             node.stop()
             let path = directory.path + "/data/" + LogLayout.cleanShutdownMarker
             #expect(epoch >= 0)

@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
+internal import LogStorage
 internal import RaftController
 internal import RecordFormat
 internal import Settings
@@ -77,6 +78,8 @@ final class BrokerMembership {
             case .success(let granted):
                 epoch = granted.epoch
                 state = joined == nil ? .serving : .learning
+                // A node that starts writes its epoch down before it recovers its logs.
+                if state == .serving { core.logs.store.noteRegistration(brokerEpoch: epoch) }
                 metadataMoved()
                 scheduleHeartbeat()
             case .failure(let refusal):

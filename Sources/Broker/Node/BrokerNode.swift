@@ -290,7 +290,10 @@ public final class BrokerNode: @unchecked Sendable {
                     [LogField("stored", stored.joined(separator: ", "))])
             }
         }
-        noteRegistration(image)
+        // Also while no other broker is registered: one may join before this one starts again.
+        if let broker = image.brokers[configuration.nodeID] {
+            store.noteRegistration(brokerEpoch: broker.epoch)
+        }
         let recovered = Dictionary(grouping: recover(image)) {
             lanes.placement.lane(of: $0.opening.partition)
         }
@@ -313,12 +316,6 @@ public final class BrokerNode: @unchecked Sendable {
         resumeMoves()
         startMaintenance()
         serving.store(true, ordering: .releasing)
-    }
-
-    /// A node that is alone has no other replicas that could take its place.
-    private func noteRegistration(_ image: MetadataImage) {
-        guard image.brokers.count > 1, let broker = image.brokers[configuration.nodeID] else { return }
-        store.noteRegistration(brokerEpoch: broker.epoch)
     }
 
     private func recover(_ image: MetadataImage) -> [RecoveredPartition] {
