@@ -27,7 +27,15 @@ def cpu_seconds(broker):
 
 def create(cluster, names, partitions):
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-    wait_for("all brokers", lambda: len(client.list_topics(timeout=PATIENCE_SECONDS).brokers) == len(cluster.brokers))
+
+    def lists_all_brokers():
+        try:
+            return len(client.list_topics(timeout=PATIENCE_SECONDS).brokers) == len(cluster.brokers)
+        except confluent_kafka.KafkaException:
+            # A node closes the connections of clients until it has started.
+            return False
+
+    wait_for("all brokers", lists_all_brokers)
     for name in names:
         client.create_topics([admin.NewTopic(name, partitions, len(cluster.brokers))])[name].result(PATIENCE_SECONDS)
 
