@@ -32,8 +32,9 @@ public protocol AppendQueue: AnyObject {
     /// Requests queued or in flight.
     var pendingCount: Int { get }
 
-    /// A descriptor that can be read when completions are due that a `poll` would deliver, for whoever waits
-    /// in another place than `poll`. Nil when there is none.
+    /// A descriptor that is signalled when completions are due that a `poll` would deliver, for a caller that
+    /// waits in another place than `poll`. It stays readable, so it must be watched for changes
+    /// (edge-triggered). Nil when there is none.
     var completionDescriptor: Int32? { get }
 
     /// Whether a `poll` would deliver events without waiting. Such events need not show at

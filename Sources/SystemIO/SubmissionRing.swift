@@ -244,6 +244,22 @@ public final class SubmissionRing {
         return try accepted { io_uring_submit(queue) }
     }
 
+    /// As `submit`, which also has the kernel post the completions that it holds back.
+    ///
+    /// The kernel signals `event` when it holds a completion back, and again when it posts it. The second
+    /// signal would wake the owner for nothing. It is turned off if that completion is the only one
+    /// outstanding, because no other signal can be lost then.
+    func submit(sparing event: EventDescriptor?) throws(IOError) -> Bool {
+        guard let event, outstanding == 1, preparedCount == 0, io_uring_cq_ready(ring) == 0, hasCompletions
+        else { return try submit() }
+        _ = io_uring_cq_eventfd_toggle(ring, false)
+        defer {
+            _ = io_uring_cq_eventfd_toggle(ring, true)
+            if io_uring_cq_ready(ring) == 0 { event.signal() }
+        }
+        return try submit()
+    }
+
     private func accepted(_ call: () -> Int32) throws(IOError) -> Bool {
         do {
             _ = try SystemCall.negated(.ring, "io_uring_enter", call)

@@ -210,6 +210,13 @@ public final class Lane: @unchecked Sendable {
         return overflows || isPast ? UInt64.max : sum
     }
 
+    /// The next multiple of a period on the monotonic clock. Periodic duties that are scheduled for it share
+    /// one wake-up, which costs an idle lane more than the duties do.
+    public func nextMoment(everyMilliseconds period: Int64) -> UInt64 {
+        let length = UInt64(period) * 1_000_000
+        return (now / length + 1) * length
+    }
+
     /// Has the next turn not wait. Whether it `isQuiet` then says whether more has come meanwhile.
     public func lookAgain() { mustLookAgain = true }
 
@@ -237,7 +244,7 @@ public final class Lane: @unchecked Sendable {
         invariant(appendQueue == nil, "a second append queue for lane \(index)")
         appendQueue = queue
         pollAppendQueue = poll
-        if let descriptor = queue.completionDescriptor { try watch(descriptor, poll) }
+        if let descriptor = queue.completionDescriptor { try watch(descriptor, changesOnly: true, poll) }
     }
 
     // MARK: The loop

@@ -61,8 +61,8 @@ final class QuorumSeat: TimerHandler {
         if isAlone { return }
         guard let deadline = controller.nextDeadlineNanoseconds else { return }
         if let timer {
-            // A timer that fires too early is cheaper than a new one for each message.
-            if timer.deadline <= deadline { return }
+            // A new timer for each message is cheaper than waking for one that fires too early.
+            if timer.deadline == deadline { return }
             core.lane.cancel(timer.id)
         }
         timer = (core.lane.schedule(at: deadline, self), deadline)

@@ -39,20 +39,24 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     }
 
     private func schedule(_ duty: Duty) {
-        let milliseconds: Int64 =
+        let lane = core.lane
+        let moment: UInt64 =
             switch duty {
-            case .retention: core.settings[BrokerSettings.retentionCheckMilliseconds]
-            // One checkpoint writes both files.
-            case .checkpoint:
-                Int64(
-                    min(
-                        core.settings[BrokerSettings.recoveryPointCheckpointMilliseconds],
-                        core.settings[BrokerSettings.startOffsetCheckpointMilliseconds]))
-            case .compaction, .snapshot: Self.compactionMilliseconds
-            case .retry: Self.retryMilliseconds
+            case .retention:
+                lane.moment(afterMilliseconds: core.settings[BrokerSettings.retentionCheckMilliseconds])
+            case .checkpoint: lane.moment(afterMilliseconds: checkpointMilliseconds)
+            case .compaction, .snapshot: lane.nextMoment(everyMilliseconds: Self.compactionMilliseconds)
+            case .retry: lane.nextMoment(everyMilliseconds: Self.retryMilliseconds)
             }
-        _ = core.lane.schedule(
-            at: core.lane.moment(afterMilliseconds: milliseconds), self, tag: duty.rawValue)
+        _ = lane.schedule(at: moment, self, tag: duty.rawValue)
+    }
+
+    /// One checkpoint writes both files.
+    private var checkpointMilliseconds: Int64 {
+        Int64(
+            min(
+                core.settings[BrokerSettings.recoveryPointCheckpointMilliseconds],
+                core.settings[BrokerSettings.startOffsetCheckpointMilliseconds]))
     }
 
     func timerFired(_ tag: UInt64) {

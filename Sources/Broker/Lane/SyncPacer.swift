@@ -5,13 +5,13 @@ internal import Transport
 ///
 /// An acknowledgement costs a tenth if ten share a sync, and one more turn of the lane is far cheaper than a
 /// sync. So syncs begin when a turn has brought nothing more.
-final class SyncPacer {
+final class SyncPacer: TimerHandler {
     private let lane: Lane
     private let logs: LogLane
     /// Turns since a sync was first held back.
     private var heldTurnCount = 0
-    /// A timer runs that ends the wait of held syncs for others.
-    private var isHoldBounded = false
+    /// Ends the wait of held syncs for others.
+    private var holdTimer: TimerID?
 
     /// How long a sync waits at most for others that are under way on its disk.
     private static let heldMilliseconds: Int64 = 4
@@ -34,10 +34,8 @@ final class SyncPacer {
     }
 
     private func syncOrWait() {
-        guard logs.owesSyncs else {
-            if logs.holdsBack { boundHold() }
-            return
-        }
+        defer { boundHold() }
+        guard logs.owesSyncs else { return }
         heldTurnCount += 1
         if lane.isQuiet || heldTurnCount > Self.heldTurnLimit {
             heldTurnCount = 0
@@ -49,11 +47,16 @@ final class SyncPacer {
 
     /// A sync waits for others under way on its disk, but one of those may cover much more data.
     private func boundHold() {
-        if isHoldBounded { return }
-        isHoldBounded = true
-        lane.schedule(afterMilliseconds: Self.heldMilliseconds) { [unowned self] in
-            isHoldBounded = false
-            logs.syncHeld(afterOthers: false)
+        if !logs.holdsBack {
+            // It would wake the lane for nothing.
+            if let timer = holdTimer.take() { lane.cancel(timer) }
+        } else if holdTimer == nil && !logs.owesSyncs {
+            holdTimer = lane.schedule(at: lane.moment(afterMilliseconds: Self.heldMilliseconds), self)
         }
+    }
+
+    func timerFired(_ tag: UInt64) {
+        holdTimer = nil
+        logs.syncHeld(afterOthers: false)
     }
 }

@@ -2,13 +2,14 @@ internal import Base
 internal import LogStorage
 internal import RaftController
 internal import Settings
+internal import Transport
 
 /// Checks a node's log directories about once a second: their free space, and whether the node can continue
 /// without those that have failed (KIP-858). On the first lane.
 ///
 /// It cannot continue without the directory of the metadata log; nor if the failure cannot be reported to the
 /// controller within `log.dir.failure.timeout.ms`, because no other broker takes over the partitions then.
-final class DirectoryWatch: @unchecked Sendable {
+final class DirectoryWatch: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
 
     private let core: LaneCore
@@ -28,10 +29,12 @@ final class DirectoryWatch: @unchecked Sendable {
 
     /// Looks from now on. A node whose disk fails while it waits for its cluster cannot continue either.
     func start() {
-        core.lane.schedule(afterMilliseconds: Self.intervalMilliseconds) { [self] in
-            look()
-            start()
-        }
+        _ = core.lane.schedule(at: core.lane.nextMoment(everyMilliseconds: Self.intervalMilliseconds), self)
+    }
+
+    func timerFired(_ tag: UInt64) {
+        look()
+        start()
     }
 
     private static let intervalMilliseconds: Int64 = 1_000

@@ -79,7 +79,8 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
             item.answer = FetchAnswer(.inconsistentTopicID)
             return
         }
-        if let leader = replica as? LeaderReplica, let answer = try answerWithoutRecords(item.part, leader) {
+        let leader = replica as? LeaderReplica
+        if let leader, let answer = try answerWithoutRecords(item.part, leader) {
             item.answer = answer
             return
         }
@@ -101,9 +102,9 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         if operation.terms.wantsAborted {
             item.answer.abortedTransactions = try aborted(item.part, item.answer, replica.log)
         }
-        guard let follower = operation.terms.replica else { return }
-        item.answer.isOutOfSync = !replica.assignment.inSyncReplicas.contains(follower.nodeID)
-        item.answer.isThrottled = replica.assignment.isThrottledAsLeader
+        guard let follower = operation.terms.replica, let leader else { return }
+        item.answer.isOutOfSync = !leader.assignment.inSyncReplicas.contains(follower.nodeID)
+        item.answer.isThrottled = leader.assignment.isThrottledAsLeader
         // Woken without new records: others were deleted, which the follower is to do too.
         item.answer.hasDeletion =
             !isFirstRead && item.part.logStartOffset >= .zero

@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import NodeLinks
@@ -63,20 +64,19 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         scheduleRetry()
     }
 
+    /// A follower waits for each of its syncs with a time limit. The timer goes when the wait ends: it would
+    /// wake the lane for nothing.
     private func scheduleRetry() {
-        guard let next = core.replicas.nextEffectTime else { return }
-        if let retry {
-            if retry.time <= next { return }
-            core.lane.cancel(retry.timer)
-        }
-        let milliseconds = max(Int64((next - now) / .milliseconds(1)) + 1, 1)
-        let timer = core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
-            guard let self else { return }
-            retry = nil
-            core.replicas.tick(now: now)
-        }
-        retry = (timer, next)
+        let next = core.replicas.nextEffectTime
+        if next == retry?.time { return }
+        if let old = retry.take() { core.lane.cancel(old.timer) }
+        guard let next else { return }
+        let moment = max(UInt64(clamping: next.wholeNanoseconds), core.lane.moment(afterMilliseconds: 1))
+        retry = (core.lane.schedule(at: moment, self, tag: Self.retryTag), next)
     }
+
+    /// Tells the timer of retries from the periodic one.
+    private static let retryTag: UInt64 = 1
 
     // MARK: Time
 
@@ -94,13 +94,12 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     /// Checks followers and retries from time to time while partitions have replicas on other brokers.
     func updateTimer() {
         if timer != nil || !core.replicas.needsTicks { return }
-        let interval = ReplicaManager.tickInterval
-        timer = core.lane.schedule(
-            at: core.lane.moment(afterMilliseconds: Int64(interval / .milliseconds(1))), self)
+        let moment = core.lane.nextMoment(everyMilliseconds: ReplicaManager.tickInterval.wholeMilliseconds)
+        timer = core.lane.schedule(at: moment, self)
     }
 
     func timerFired(_ tag: UInt64) {
-        timer = nil
+        if tag == Self.retryTag { retry = nil } else { timer = nil }
         core.replicas.tick(now: now)
         updateTimer()
     }

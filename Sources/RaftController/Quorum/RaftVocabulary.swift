@@ -4,13 +4,6 @@ internal import ClusterMetadata
 internal import RaftConsensus
 internal import RecordFormat
 
-extension Duration {
-    var wholeNanoseconds: Int64 {
-        components.seconds * 1_000_000_000 + components.attoseconds / 1_000_000_000
-    }
-    var wholeMilliseconds: Int64 { wholeNanoseconds / 1_000_000 }
-}
-
 extension RaftOffset {
     init(_ offset: Offset) { self.init(offset.rawValue) }
 }

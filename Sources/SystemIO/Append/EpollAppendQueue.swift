@@ -72,8 +72,6 @@ public final class EpollAppendQueue: AppendQueue {
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
         submit()
-        // Before the outcomes are taken, as in `wait`; who waits elsewhere sees it no longer readable.
-        if waitNanoseconds == 0 { event.clear() }
         var delivered = deliverReady() + deliverOutcomes()
         if delivered > 0 || syncsUnderWay == 0 || waitNanoseconds == 0 { return delivered }
         let deadline = waitNanoseconds.map { clock.monotonicNanoseconds().addingSaturated($0) }

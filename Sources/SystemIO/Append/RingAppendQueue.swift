@@ -215,13 +215,11 @@ public final class RingAppendQueue: AppendQueue {
 
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
-        // Before the completions are taken: what comes after the last of them signals again.
-        if waitNanoseconds == 0 { event?.clear() }
         isSubmissionOwed = !prepareBacklog()
         var delivered = 0
         if !ready.isEmpty || ring.hasCompletions {
             // The kernel works on what is new while the handlers run.
-            _ = enter { () throws(IOError) in try ring.submit() }
+            _ = enter { () throws(IOError) in try ring.submit(sparing: event) }
             delivered = deliverReady() + drain()
         }
         if delivered == 0 { delivered = waitForEvent(waitNanoseconds) }
