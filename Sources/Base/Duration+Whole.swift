@@ -1,10 +1,10 @@
 extension Duration {
     /// Rounded towards zero. Traps beyond 292 years.
-    package var wholeNanoseconds: Int64 {
+    public var wholeNanoseconds: Int64 {
         let (seconds, attoseconds) = components
         return seconds * 1_000_000_000 + attoseconds / 1_000_000_000
     }
 
     /// Rounded towards zero.
-    package var wholeMilliseconds: Int64 { wholeNanoseconds / 1_000_000 }
+    public var wholeMilliseconds: Int64 { wholeNanoseconds / 1_000_000 }
 }

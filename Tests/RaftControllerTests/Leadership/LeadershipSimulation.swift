@@ -134,7 +134,9 @@ final class LeadershipSimulation {
         }
         if after.leader >= 0, after.leader != before.leader {
             elections += 1
-            let isPassedOver = before.crashedReplicas.contains { $0.logEnd != nil && model.isDamaged($0.nodeID) }
+            let isPassedOver = before.crashedReplicas.contains {
+                $0.logEnd != nil && model.isDamaged($0.nodeID)
+            }
             if isPassedOver { savingComparisons += 1 }
         }
         if isActing { model.logs[after.leader] = records }

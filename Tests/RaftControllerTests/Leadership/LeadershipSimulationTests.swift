@@ -143,7 +143,9 @@ struct LeadershipSimulationTests {
             refusals.merge(simulation.refusals, uniquingKeysWith: +)
         }
         #expect(elections > 10 * seeds.count)
-        if tracksEligibleLeaders, !allowsUncleanLeaders, seeds.count >= 1000 { #expect(savingComparisons > 0) }
+        if tracksEligibleLeaders, !allowsUncleanLeaders, seeds.count >= 1000 {
+            #expect(savingComparisons > 0)
+        }
         #expect(refusals[.ineligibleReplica] ?? 0 > 0)
     }
 }

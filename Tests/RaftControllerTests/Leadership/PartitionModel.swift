@@ -115,7 +115,8 @@ struct PartitionRules {
         }
         // A damaged disk is found only by a comparison with another eligible replica.
         let isAlone = known.subtracting(lost).intersection(after.replicas) == [after.leader]
-        let isTrusted = isNew && model.isDamaged(after.leader) && (isAlone || endsWait || allowsUncleanLeaders)
+        let isTrusted =
+            isNew && model.isDamaged(after.leader) && (isAlone || endsWait || allowsUncleanLeaders)
         try require(
             isComplete || isUnclean || isTrusted,
             "a clean leader has all \(model.committed.count) committed records, not only \(records ?? [])")
