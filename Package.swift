@@ -49,8 +49,7 @@ func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 /// modules, and optimizing the suites too would take longer than running them.
 let unoptimizedSuites: Set = [
     "AdminHTTPTests", "BaseTests", "BrokerTests", "ClusterMetadataTests", "CommandTests",
-    "CompatibilityTests",
-    "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests", "TidyTests",
+    "CompatibilityTests", "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests",
 ]
 
 func tests(
