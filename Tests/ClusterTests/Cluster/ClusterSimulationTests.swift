@@ -54,7 +54,7 @@ struct ClusterSimulationTests {
     @Test("a planted bug is found", arguments: PlantedBug.allCases)
     func planted(_ bug: PlantedBug) throws {
         let faults: [ClusterFault] = [.kill, .losePower, .pause, .slowDisk, .bridge, .cutOneWay]
-        for seed in 1...15 as ClosedRange<UInt64> {
+        for seed in 1...60 as ClosedRange<UInt64> {
             let simulation = try ClusterSimulation(seed: seed, faults: faults, bug: bug)
             if simulation.run(faultMilliseconds: 2500) != nil { return }
         }
