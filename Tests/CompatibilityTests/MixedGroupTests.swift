@@ -137,6 +137,18 @@ struct MixedGroupTests {
         #expect(readings.lines.sorted() == expected.sorted())
     }
 
+    /// Commits the start of each partition, so that no member looks it up. If a rebalance interrupts
+    /// librdkafka's lookup, it repeats the lookup 500 ms later and reads from the start again.
+    private func commitStart(_ client: Client) async throws {
+        var offsets: [TopicPartition: GroupOffset] = [:]
+        for number in 0..<Int32(Self.partitionCount) {
+            offsets[TopicPartition(topic: Self.topic, partition: number)] = GroupOffset(offset: Offset(0))
+        }
+        for result in try await Admin(client).setGroupOffsets(of: Self.group, offsets).values {
+            try result.get()
+        }
+    }
+
     @Test(
         "members of all libraries share the partitions, whichever assigns them", .timeLimit(.minutes(2)),
         arguments: Kind.allCases, [true, false])
@@ -145,6 +157,7 @@ struct MixedGroupTests {
         let client = try Client(ClientConfiguration(bootstrapServers: [broker.address]))
         let topic = NewTopic(Self.topic, partitions: Int32(Self.partitionCount), replicationFactor: 1)
         _ = try await Admin(client).createTopics([topic])
+        try await commitStart(client)
         let readings = Readings()
         var reader: Task<Void, any Error>?
         func memberCount() async throws -> Int {
