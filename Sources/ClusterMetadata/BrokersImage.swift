@@ -25,12 +25,16 @@ public struct BrokerImage: Equatable, Sendable {
     public let incarnationID: UniqueID
     /// Offset of the registration; requests of earlier incarnations carry a smaller one.
     public let epoch: Int64
+    /// Of its last registration that was unfenced. In later ones it has neither led nor been in sync.
+    public private(set) var lastUnfencedEpoch: Int64
     public let endpoints: [NodeEndpoint]
     /// The levels of each feature that it supports.
     public let features: [String: ClosedRange<Int16>]
     public let rack: String?
     /// Not to be counted on: no leader, and not shown to clients.
-    public internal(set) var isFenced: Bool
+    public internal(set) var isFenced: Bool {
+        didSet { if !isFenced { lastUnfencedEpoch = epoch } }
+    }
     /// About to stop.
     public internal(set) var isInControlledShutdown: Bool
     /// Its log directories that work.
@@ -47,10 +51,17 @@ public struct BrokerImage: Equatable, Sendable {
     /// Whether it may lead partitions and be in sync.
     public var isActive: Bool { !isFenced && !isInControlledShutdown }
 
+    /// Whether log directories that were in use in this epoch have seen all that the broker has acknowledged.
+    public func hasAcknowledgedNothing(after epoch: Int64) -> Bool {
+        (lastUnfencedEpoch...self.epoch).contains(epoch)
+    }
+
     init(_ record: RegisterBrokerRecord) {
         id = record.brokerID
         incarnationID = record.incarnationID
         epoch = record.brokerEpoch
+        let earlier = record.fenced ? LastUnfencedEpochField.read(record.unknownTaggedFields) : nil
+        lastUnfencedEpoch = min(earlier ?? epoch, epoch)
         endpoints = record.endPoints.map {
             NodeEndpoint(
                 name: $0.name, host: $0.host, port: $0.port, securityProtocol: $0.securityProtocol)
@@ -70,7 +81,7 @@ public struct BrokerImage: Equatable, Sendable {
 
     /// The record that makes this image.
     func record(_ version: MetadataVersion) -> RegisterBrokerRecord {
-        RegisterBrokerRecord(
+        var record = RegisterBrokerRecord(
             brokerID: id, incarnationID: incarnationID, brokerEpoch: epoch,
             endPoints: endpoints.map {
                 RegisterBrokerRecord.BrokerEndpoint(
@@ -84,6 +95,10 @@ public struct BrokerImage: Equatable, Sendable {
             rack: rack, fenced: isFenced, inControlledShutdown: isInControlledShutdown,
             logDirs: version.hasDirectories ? directories : [],
             cordonedLogDirs: version.hasCordons && !cordonedDirectories.isEmpty ? cordonedDirectories : nil)
+        if lastUnfencedEpoch < epoch {
+            record.unknownTaggedFields = [LastUnfencedEpochField.make(lastUnfencedEpoch)]
+        }
+        return record
     }
 }
 

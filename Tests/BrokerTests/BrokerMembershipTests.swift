@@ -50,6 +50,12 @@ import Testing
         brokerID: 1, incarnationID: .zero, endpoints: [], features: [:], rack: nil, directories: [],
         isAlive: false, wasShutDownCleanly: true)
 
+    private func writtenEpoch(_ fixture: LaneFixture) throws -> Int64? {
+        let directory = try #require(fixture.core.logs.store.directories.first).directory
+        let path = LogLayout.path(directory.path, LogLayout.brokerEpochFile)
+        return try BrokerEpochFile.read(path, directory.fileSystem)
+    }
+
     @Test("A broker registers, learns the metadata, recovers while it is fenced, serves, and leaves")
     func life() throws {
         let fixture = try LaneFixture()
@@ -59,6 +65,7 @@ import Testing
         membership.join(registration) { if $0 != nil { images += 1 } }
         #expect(membership.epoch == 42)
         #expect(membership.state == .learning)
+        #expect(try writtenEpoch(fixture) == 42)
         try controller.register(epoch: 42)
         membership.metadataMoved()
         #expect(membership.state == .recovering && images == 1)
@@ -81,6 +88,7 @@ import Testing
         let controller = FakeController()
         let membership = BrokerMembership(fixture.core, controller)
         membership.wasRegistered(registration, epoch: 7)
+        #expect(try writtenEpoch(fixture) == 7)
         membership.continueWithOthers()
         controller.heartbeat = .failure(CommandRefusal(.staleBrokerEpoch, "another epoch"))
         controller.registration = .failure(CommandRefusal(.duplicateBrokerRegistration, "in use"))
@@ -92,9 +100,7 @@ import Testing
         fixture.advance(milliseconds: 1_000)
         #expect(membership.epoch == 8 && membership.state == .serving)
         #expect(fixture.sink.lines(containing: "broker not registered", "in use").count == 1)
-        let directory = try #require(fixture.core.logs.store.directories.first).directory
-        let path = LogLayout.path(directory.path, LogLayout.brokerEpochFile)
-        #expect(try BrokerEpochFile.read(path, directory.fileSystem) == 8)
+        #expect(try writtenEpoch(fixture) == 8)
     }
 
     @Test("A broker whose registration is replaced before it has seen it in the metadata registers again")

@@ -88,14 +88,14 @@ struct RandomRecords {
     private mutating func registration() -> MetadataRecord {
         let broker = Int32(1 + below(6))
         brokers[broker] = count
-        return .registerBroker(
-            RegisterBrokerRecord(
-                brokerID: broker, incarnationID: id(), brokerEpoch: count,
-                endPoints: [.init(name: "PLAINTEXT", host: "host\(broker)", port: 9092)],
-                features: [
-                    .init(name: "metadata.version", minSupportedVersion: 7, maxSupportedVersion: 25)
-                ], rack: below(2) == 0 ? nil : "rack\(below(3))", fenced: below(2) == 0,
-                inControlledShutdown: false, logDirs: [DirectoryID(id())]))
+        var record = RegisterBrokerRecord(
+            brokerID: broker, incarnationID: id(), brokerEpoch: count,
+            endPoints: [.init(name: "PLAINTEXT", host: "host\(broker)", port: 9092)],
+            features: [.init(name: "metadata.version", minSupportedVersion: 7, maxSupportedVersion: 25)],
+            rack: below(2) == 0 ? nil : "rack\(below(3))", fenced: below(2) == 0,
+            inControlledShutdown: false, logDirs: [DirectoryID(id())])
+        if count % 2 == 0 { record.unknownTaggedFields = [LastUnfencedEpochField.make(count / 2)] }
+        return .registerBroker(record)
     }
 
     private mutating func brokerChange() -> MetadataRecord? {

@@ -57,7 +57,14 @@ final class BrokerMembership {
     /// This node's own controller has registered the broker, and there are no other nodes yet.
     func wasRegistered(_ registration: RegisterBroker, epoch: Int64) {
         self.registration = registration
+        take(epoch: epoch)
+    }
+
+    /// Writes the epoch down before the broker acts in it. A single node does too: another one may join
+    /// before it starts again.
+    private func take(epoch: Int64) {
         self.epoch = epoch
+        core.logs.store.noteRegistration(brokerEpoch: epoch)
     }
 
     /// Other nodes have joined a broker that was alone and serves already.
@@ -76,10 +83,8 @@ final class BrokerMembership {
             guard let self, state == .registering else { return }
             switch result {
             case .success(let granted):
-                epoch = granted.epoch
+                take(epoch: granted.epoch)
                 state = joined == nil ? .serving : .learning
-                // A node that starts writes its epoch down before it recovers its logs.
-                if state == .serving { core.logs.store.noteRegistration(brokerEpoch: epoch) }
                 metadataMoved()
                 scheduleHeartbeat()
             case .failure(let refusal):

@@ -290,10 +290,6 @@ public final class BrokerNode: @unchecked Sendable {
                     [LogField("stored", stored.joined(separator: ", "))])
             }
         }
-        // Also while no other broker is registered: one may join before this one starts again.
-        if let broker = image.brokers[configuration.nodeID] {
-            store.noteRegistration(brokerEpoch: broker.epoch)
-        }
         let recovered = Dictionary(grouping: recover(image)) {
             lanes.placement.lane(of: $0.opening.partition)
         }

@@ -86,7 +86,7 @@ public struct RegisterBroker: ControllerCommand {
         }
         let changes = partitionChanges(known, image, context)
         let epoch = context.nextOffset.rawValue + Int64(changes.count)
-        let record = RegisterBrokerRecord(
+        var record = RegisterBrokerRecord(
             brokerID: brokerID, incarnationID: incarnationID, brokerEpoch: epoch,
             endPoints: endpoints.map {
                 RegisterBrokerRecord.BrokerEndpoint(
@@ -98,6 +98,9 @@ public struct RegisterBroker: ControllerCommand {
                     maxSupportedVersion: $0.value.upperBound)
             },
             rack: rack, fenced: !isAlive, logDirs: image.metadataVersion.hasDirectories ? directories : [])
+        if let known, !isAlive {
+            record.unknownTaggedFields = [LastUnfencedEpochField.make(known.lastUnfencedEpoch)]
+        }
         return context.decision(Registration(epoch: epoch), changes, last: .registerBroker(record))
     }
 
@@ -145,8 +148,13 @@ public struct RegisterBroker: ControllerCommand {
         _ known: BrokerImage?, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {
         let id = brokerID
-        let isClean = wasShutDownCleanly && known != nil && (previousEpoch ?? known?.epoch) == known?.epoch
-        let hasSynced = known != nil && syncedEpoch == known?.epoch
+        // Not always the epoch that is registered: a process may end before it learns of its registration.
+        func isLastRun(_ epoch: Int64?) -> Bool {
+            guard let known, let epoch else { return false }
+            return known.hasAcknowledgedNothing(after: epoch)
+        }
+        let isClean = wasShutDownCleanly && isLastRun(previousEpoch ?? known?.epoch)
+        let hasSynced = isLastRun(syncedEpoch)
         // None of the disks is what it was, so that replicas in unknown directories are gone too.
         let isEmpty = known.map { !$0.directories.isEmpty && $0.directories.allSatisfy(isMissing) } ?? false
         return PartitionChanges.find(image, context.policy) {

@@ -176,7 +176,6 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     }
 
     private func serve(_ image: MetadataImage) {
-        store.noteRegistration(brokerEpoch: image.brokers[id]?.epoch ?? -1)
         let values = lanes.first.core.configuration.settings
         let directories = PartitionDirectories(image, nodeID: id) { name, own in
             let count = image.topics[name]?.partitions.first?.replicas.count ?? 1

@@ -154,6 +154,26 @@ struct EligibleLeaderTests {
         }
     }
 
+    @Test(
+        "log directories may have missed registrations, unless the broker was unfenced in one",
+        arguments: [true, false], [true, false])
+    func missedRegistrations(isClean: Bool, wasUnfenced: Bool) throws {
+        var fixture = try PartitionFixture(tracksEligibleLeaders: true)
+        try fixture.apply(.inSync([1, 2]))
+        try fixture.apply(.fence(2))
+        let written = fixture.epoch(2)
+        try fixture.apply(.restart(2))
+        if wasUnfenced { try fixture.apply(.heartbeat(2)) }
+        try fixture.apply(.restart(2))
+        #expect(fixture.partition.eligibleLeaders == [2])
+        var command = RegisterBroker(
+            brokerID: 2, incarnationID: UniqueID(high: 9, low: 9), endpoints: [],
+            directories: [fixture.directory(2)], isAlive: false, wasShutDownCleanly: isClean)
+        if isClean { command.previousEpoch = written } else { command.syncedEpoch = written }
+        _ = try fixture.run(command)
+        #expect(fixture.partition.eligibleLeaders == (wasUnfenced ? [] : [2]))
+    }
+
     @Test("the feature can be turned on and off while a partition has no leader")
     func featureChanges() throws {
         var fixture = try PartitionFixture()

@@ -1,0 +1,22 @@
+public import KafkaProtocol
+internal import RecordFormat
+
+/// A tagged field of dmq's own in RegisterBrokerRecord, which Kafka skips: `BrokerImage.lastUnfencedEpoch`,
+/// eight bytes, big endian. Without it the registration counts as one that has been unfenced.
+public enum LastUnfencedEpochField {
+    private static let tag: UInt32 = 10_000
+
+    /// The field for a registration that is fenced, and replaces one with this epoch.
+    public static func make(_ epoch: Int64) -> UnknownTaggedField {
+        var writer = ByteWriter()
+        writer.write(epoch)
+        return UnknownTaggedField(tag: tag, bytes: writer.bytes)
+    }
+
+    /// Nil without the field.
+    static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
+        var reader = ByteReader(bytes.span.bytes)
+        return try? reader.read(Int64.self)
+    }
+}
