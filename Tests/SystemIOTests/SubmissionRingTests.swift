@@ -78,6 +78,33 @@ struct SubmissionRingTests {
         }
     }
 
+    @Test("Each completion signals the event, the only outstanding one just once", arguments: [1, 2])
+    func sparing(count: Int) throws {
+        let ring = try SubmissionRing(entries: 8)
+        let event = try EventDescriptor()
+        try ring.signalCompletions(to: event)
+        func takeSignal() -> Bool {
+            var signals: UInt64 = 0
+            return read(event.descriptor, &signals, 8) == 8
+        }
+        // Twice, because the signals must be on again after one was spared.
+        for _ in 0..<2 {
+            let gates = try (0..<count).map { _ in try EventDescriptor() }
+            for gate in gates { #expect(ring.prepareReadable(gate.descriptor, userData: 1)) }
+            #expect(try ring.submit())
+            for gate in gates {
+                gate.signal()
+                // The kernel puts off the signal for this kind of request.
+                var watched = pollfd(fd: event.descriptor, events: Int16(POLLIN), revents: 0)
+                while poll(&watched, 1, 60_000) < 0 {}
+                #expect(takeSignal())
+                #expect(try ring.submit(sparing: event))
+                #expect(takeSignal() == (ring.outstanding > 1))
+                #expect(drain(ring).count == 1)
+            }
+        }
+    }
+
     @Test("A request can be cancelled")
     func cancel() throws {
         let ring = try SubmissionRing(entries: 8)
