@@ -12,6 +12,7 @@ final class MemoryLog: CoordinatorLog {
     private(set) var committedCount = 0
     /// What the next appends are told; nil: they are taken.
     var refusal: CoordinatorLogError?
+    var isReplicated = false
 
     var highWatermark: Offset { Offset(Int64(committedCount)) }
     var endOffset: Offset { Offset(Int64(records.count)) }

@@ -31,6 +31,8 @@ final class ReplicatedCoordinatorLog: CoordinatorLog, ProduceWaiter {
         }
     }
 
+    var isReplicated: Bool { (try? core.leader(of: partition))?.assignment.replicas.count ?? 0 > 1 }
+
     func append(
         _ records: [CoordinatorRecordBytes], _ kind: CoordinatorBatchKind, at timestamp: Timestamp
     ) throws(CoordinatorLogError) -> Offset {

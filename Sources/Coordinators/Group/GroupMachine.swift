@@ -125,6 +125,23 @@ public final class GroupMachine: CoordinatorMachine {
         if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }
     }
 
+    /// A static member gives up when it is fenced; after other refusals members join again. No offset is
+    /// committed for a negative partition.
+    public func proofOfLeadership(for response: GroupResponse) -> GroupRecord? {
+        let code: ErrorCode? =
+            switch response {
+            case .join(let body): body.errorCode
+            case .sync(let body): body.errorCode
+            case .heartbeat(let body): body.errorCode
+            case .consumerHeartbeat(let body): body.errorCode
+            case .commit(let body): body.topics.first?.partitions.first?.errorCode
+            case .transactionalCommit(let body): body.topics.first?.partitions.first?.errorCode
+            default: nil
+            }
+        guard code == .fencedInstanceID || code == .unreleasedInstanceID else { return nil }
+        return .offset(OffsetKey(group: "", topic: "", partition: -1), nil)
+    }
+
     public func refused(_ records: [GroupRecord], _ now: CoordinatorMoment, _ effects: inout Effects) {
         var refused: Set<String> = []
         for record in records {

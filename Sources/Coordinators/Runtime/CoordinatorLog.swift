@@ -27,6 +27,8 @@ public enum CoordinatorLogError: Error, Hashable, Sendable {
 public protocol CoordinatorLog: AnyObject {
     /// How far the log is committed.
     var highWatermark: Offset { get }
+    /// Whether other brokers have replicas. One of them may lead already, without this broker knowing.
+    var isReplicated: Bool { get }
 
     /// Appends the records as one batch, which counts as a whole or not at all; queued on return. Whether it
     /// was committed or lost is told to the runtime: `CoordinatorRuntime.advance`, `end`.

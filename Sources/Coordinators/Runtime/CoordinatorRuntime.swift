@@ -116,7 +116,13 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     // MARK: The log
 
     private func carryOut(_ effects: Machine.Effects, _ now: CoordinatorMoment) {
-        if effects.records.isEmpty { return hold(effects.answers, effects.orders) }
+        var effects = effects
+        if effects.records.isEmpty {
+            guard let proof = proofOfLeadership(for: effects) else {
+                return hold(effects.answers, effects.orders)
+            }
+            effects.records = [proof]
+        }
         do throws(CoordinatorLogError) {
             try append(effects, now)
             hold(effects.answers, effects.orders)
@@ -128,6 +134,16 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
             invariant(next.records.isEmpty, "records that say that records were refused")
             hold(next.answers, next.orders)
         }
+    }
+
+    /// Earlier records prove nothing: followers may have confirmed them before another leader was elected.
+    private func proofOfLeadership(for effects: Machine.Effects) -> Machine.Record? {
+        for answer in effects.answers {
+            if let proof = machine.proofOfLeadership(for: answer.response) {
+                return log.isReplicated ? proof : nil
+            }
+        }
+        return nil
     }
 
     private func append(_ effects: Machine.Effects, _ now: CoordinatorMoment) throws(CoordinatorLogError) {

@@ -102,6 +102,18 @@ public final class TransactionMachine: CoordinatorMachine {
         effects.answer(one.token, response)
     }
 
+    /// A producer gives up after most refusals, and takes the end of a transaction for final. No producer has
+    /// the empty ID. Partitions are confirmed without a proof, which would cost a write for each.
+    public func proofOfLeadership(for response: TransactionResponse) -> TransactionRecord? {
+        let isFinal: Bool =
+            switch response {
+            case .begun, .ended: true
+            case .partitions(let codes): codes.contains { $0 != .none }
+            case .producerIDNeeded, .marked, .described, .listed: false
+            }
+        return isFinal && !response.isConcurrent ? .forgotten("") : nil
+    }
+
     private func decide(
         _ request: TransactionRequest, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> TransactionResponse {
