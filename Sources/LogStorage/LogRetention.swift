@@ -80,6 +80,7 @@ extension PartitionLog {
                 warnOfFuture(known[count], written: sealed[count].createdMilliseconds, now)
             }
             guard count > 0 else { return 0 }
+            defer { observer?.logAdvanced(self) }
             try deletePrefix(count)
             return count
         } catch {

@@ -4,7 +4,7 @@ internal import SystemIO
 
 /// Told about the progress of a log, on its lane. Several appends may be reported by one call.
 public protocol PartitionLogObserver: AnyObject {
-    /// `writtenEndOffset` or `syncedEndOffset` grew.
+    /// `writtenEndOffset` or `syncedEndOffset` grew, or retention moved `logStartOffset`.
     func logAdvanced(_ log: PartitionLog)
     /// Appends from `offset` on, which had been taken, did not reach the disk and are not in the log.
     func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError)

@@ -19,13 +19,17 @@ extension LeaderReplica {
     /// All other replicas.
     public func followerStatus(now: Duration) -> [FollowerStatus] {
         followers.map { follower in
-            FollowerStatus(
-                nodeID: follower.nodeID, isInSync: inSync.committed.contains(follower.nodeID),
+            let isInSync = inSync.committed.contains(follower.nodeID)
+            var lag = follower.lag(behind: log.writtenEndOffset, isSynced: isSynced, now: now)
+            // A follower says nothing of a partition without new records.
+            if isInSync, let known = lag, let quietUntil { lag = min(known, now - quietUntil) }
+            return FollowerStatus(
+                nodeID: follower.nodeID, isInSync: isInSync,
                 logEndOffset: follower.logEndOffset == RemoteReplica.unknownOffset
                     ? nil : follower.logEndOffset,
                 logStartOffset: follower.logStartOffset == RemoteReplica.unknownOffset
                     ? nil : follower.logStartOffset,
-                lag: follower.lag(behind: log.writtenEndOffset, isSynced: isSynced, now: now))
+                lag: lag)
         }
     }
 }

@@ -37,6 +37,15 @@ extension LeaderReplica {
         assignment.isThrottledAsLeader && !inSync.committed.contains(nodeID)
     }
 
+    /// Whether a follower is in sync and has said that it has all records, so that the leader needs no news
+    /// of it.
+    public func hasAllInSync(follower nodeID: Int32) -> Bool {
+        inSync.committed.contains(nodeID)
+            && followers.contains {
+                $0.nodeID == nodeID && $0.hasAll(upTo: log.writtenEndOffset, isSynced: isSynced)
+            }
+    }
+
     /// Whether `acks=all` can be promised.
     var hasEnoughInSync: Bool { inSync.committed.count >= assignment.neededInSyncReplicas }
 
@@ -182,12 +191,14 @@ extension LeaderReplica {
         context.watched.append(self)
     }
 
+    /// When all followers had everything, although they have not said so: what is watched only since the last
+    /// tick was quiet until then. Nil: not known.
+    var quietUntil: Duration? { watch == .new ? context.lastTick : nil }
+
     /// Looks for followers that have fallen behind, and sends proposals again that got no answer.
-    /// - Parameters:
-    ///   - last: of the tick before. What is watched only since then had all followers caught up.
-    ///   - mayRemove: false after a pause of this broker, in which it heard of no follower.
-    func tick(now: Duration, before last: Duration?, mayRemove: Bool) {
-        let isNew = watch == .new
+    /// - Parameter mayRemove: false after a pause of this broker, in which it heard of no follower.
+    func tick(now: Duration, mayRemove: Bool) {
+        let quietUntil = quietUntil
         watch = .none
         if followers.isEmpty || endReason != nil { return }
         if let proposal = inSync.takeDue(now) { context.propose(proposal) }
@@ -195,7 +206,7 @@ extension LeaderReplica {
             if inSync.committed.contains(followers[index].nodeID) {
                 // A follower that has everything does not fetch again for longer than it may lag.
                 let hasAll = followers[index].hasAll(upTo: log.writtenEndOffset, isSynced: isSynced)
-                followers[index].beginLag(now, caughtUp: hasAll ? now : isNew ? last : nil)
+                followers[index].beginLag(now, caughtUp: hasAll ? now : quietUntil)
             }
             updateCount(index, now: now)
         }

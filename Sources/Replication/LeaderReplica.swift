@@ -27,6 +27,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     private var fetchWaiters = (committed: FetchWaiters(), written: FetchWaiters())
     /// Up to where the latter have been told.
     private var toldEndOffset: Offset
+    /// Where the log started when all were told last.
+    private var toldStartOffset: Offset
     /// Whether `ReplicaManager.tick` looks at this partition.
     var watch = Watch.none
     /// DeleteRecords requests that wait for followers.
@@ -45,6 +47,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         inSync = InSyncReplicas(assignment.inSyncReplicas, partitionEpoch: assignment.partitionEpoch)
         leaderEpochStartOffset = log.logEndOffset
         toldEndOffset = log.writtenEndOffset
+        toldStartOffset = log.logStartOffset
         log.observer = observer
         do {
             try log.assignLeaderEpoch(assignment.leaderEpoch)
@@ -88,6 +91,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         updateFollowers()
         // What counts as committed may have changed with the in-sync replicas or the settings.
         logAdvanced(log)
+        // Readers have to learn of an election, and a follower that is out of sync joins by its next fetch.
+        wakeFetches()
     }
 
     /// The log has moved to another directory, with all that was acknowledged and nothing that was not.
@@ -104,8 +109,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         endReason = reason
         log.observer = nil
         failProducers(above: Offset(-1), reason)
-        FetchWaiters.wake(fetchWaiters.committed.takeAll())
-        FetchWaiters.wake(fetchWaiters.written.takeAll())
+        wakeFetches()
         for done in deletionWaiters.take(upTo: Offset(.max)) { done(.failure(reason)) }
     }
 
@@ -173,7 +177,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit)
     }
 
-    /// `waiter` is told once, when there may be more to read, or the partition is not led here any more.
+    /// `waiter` is told once: when there may be more to read, the log start or the metadata of the partition
+    /// have changed, or it is not led here any more.
     /// - Parameter limit: with which the waiter reads. A follower waits for written records, a consumer for
     ///   the high watermark.
     public func wait(_ waiter: any FetchWaiter, part: Int, limit: ReadLimit = .highWatermark) {
@@ -182,6 +187,12 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } else {
             fetchWaiters.committed.add(waiter, part: part)
         }
+    }
+
+    private func wakeFetches() {
+        toldStartOffset = log.logStartOffset
+        FetchWaiters.wake(fetchWaiters.committed.takeAll())
+        FetchWaiters.wake(fetchWaiters.written.takeAll())
     }
 
     /// Fetches that wait here.
@@ -199,7 +210,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } catch {
             throw .log(partition, error)
         }
-        FetchWaiters.wake(fetchWaiters.written.takeAll())
+        wakeFetches()
         return log.logStartOffset
     }
 
@@ -218,6 +229,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             toldEndOffset = log.writtenEndOffset
             if !fetchWaiters.written.isEmpty { FetchWaiters.wake(fetchWaiters.written.takeAll()) }
         }
+        if log.logStartOffset != toldStartOffset { wakeFetches() }
     }
 
     /// Some replica has more than before, or the in-sync replicas are others.

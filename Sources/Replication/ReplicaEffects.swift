@@ -25,6 +25,8 @@ final class ReplicaContext {
     var proposals: [InSyncProposal] = []
     /// Leaders for which time matters: `ReplicaManager.tick` looks at them, and leaves out the others.
     var watched: [LeaderReplica] = []
+    /// Of `ReplicaManager.tick`.
+    var lastTick: Duration?
     /// Something waits to be sent.
     var hasEffects = false
     var inSyncChanges = InSyncChanges()

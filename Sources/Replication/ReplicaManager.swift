@@ -16,7 +16,6 @@ public final class ReplicaManager {
     private static let hintCount = 1 << 11
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
-    private var lastTick: Duration?
 
     private enum State {
         case leader(LeaderReplica)
@@ -363,13 +362,11 @@ public final class ReplicaManager {
         fetchers.first { $0.leader == request.leader }?.fail(request, now)
     }
 
-    /// Whether partitions have replicas on other brokers, so that `tick` has something to do.
-    public var needsTicks: Bool {
-        if fetchers.contains(where: { !$0.isEmpty }) { return true }
-        return replicas.values.contains {
-            if case .leader(let leader) = $0 { !leader.followers.isEmpty } else { false }
-        }
-    }
+    /// Whether `tick` has something to do: not while all followers are in sync and have all records.
+    public var needsTicks: Bool { !context.watched.isEmpty }
+
+    /// Ticks were left out until now, because none was needed.
+    public func resumeTicks(now: Duration) { context.lastTick = now }
 
     /// How often `tick` is to be called.
     public static let tickInterval: Duration = .milliseconds(500)
@@ -378,11 +375,11 @@ public final class ReplicaManager {
     public func tick(now: Duration) {
         // After a pause of this process the fetches that came meanwhile are to be read first.
         let longestGap = Self.tickInterval + context.settings.maximumLag / 2
-        let wasPaused = lastTick.map { now - $0 > longestGap } ?? true
+        let wasPaused = context.lastTick.map { now - $0 > longestGap } ?? true
         var watched: [LeaderReplica] = []
         swap(&watched, &context.watched)
-        for leader in watched { leader.tick(now: now, before: lastTick, mayRemove: !wasPaused) }
-        lastTick = now
+        for leader in watched { leader.tick(now: now, mayRemove: !wasPaused) }
+        context.lastTick = now
         if let next = nextEffectTime, next <= now { context.hasEffects = true }
     }
 

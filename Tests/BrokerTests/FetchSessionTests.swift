@@ -24,7 +24,8 @@ struct FetchSessionTests {
         #expect(second.sessionID == first.sessionID)
         #expect(nothing.isEmpty)
         try client.produce("events", TestBatches.batch(count: 2), partition: 2)
-        try client.send(BrokerClient.fetch("events", [], session: (first.sessionID, 2)), version: 12)
+        try client.send(
+            BrokerClient.fetch("events", [], wait: .max, session: (first.sessionID, 2)), version: 12)
         let news = try client.fetched().1
         #expect(news.map(\.0.partitionIndex) == [2])
         #expect(try offsets(news[0].1) == [0, 1])
@@ -42,6 +43,8 @@ struct FetchSessionTests {
         try client.send(BrokerClient.fetch("events", all, session: (0, 0)), version: 12)
         let id = try client.fetched().0.sessionID
         for (partition, _) in all { try client.produce("events", TestBatches.batch(), partition: partition) }
+        // The news of the last record may be on its way from lane to lane.
+        for _ in 0..<2 { node.node.lanes.performAndWait { _ in } }
         var served: [Int32] = []
         for epoch: Int32 in 1...4 {
             let parts = try client.fetch(BrokerClient.fetch("events", [], maxBytes: 1, session: (id, epoch)))

@@ -17,17 +17,40 @@ private final class FollowedBroker {
     init(inSync: [Int32] = [1, 2]) throws {
         fixture = try LaneFixture()
         port = try fixture.listen()
+        try fixture.broker?.attach()
         client = try BrokerClient(port: port)
+        apply(inSync: inSync, partitionEpoch: 0)
+    }
+
+    /// The metadata of both partitions change.
+    func apply(inSync: [Int32], partitionEpoch: Int32) {
+        var settings = LogConfiguration()
+        settings.retentionMilliseconds = 1
         for number in 0...1 as ClosedRange<Int32> {
             fixture.core.replicas.apply(
                 PartitionAssignment(
                     partition: TopicPartition(topic: "events", partition: number),
                     topicID: TopicID(UniqueID(high: 7, low: 7)), leader: 1, leaderEpoch: LeaderEpoch(0),
-                    partitionEpoch: 0, replicas: [1, 2], inSyncReplicas: inSync, minimumInSyncReplicas: 1,
-                    settings: LogConfiguration()), nodeID: 1)
+                    partitionEpoch: partitionEpoch, replicas: [1, 2], inSyncReplicas: inSync,
+                    minimumInSyncReplicas: 1, settings: settings), nodeID: 1)
         }
         fixture.settle()
     }
+
+    /// Appends a record to the first partition.
+    func produce() throws {
+        let producer = try BrokerClient(port: port)
+        let batch = TestBatches.batch(timestamp: Self.timestamp)
+        try producer.send(
+            BrokerClient.produce("events", [(0, batch)], acks: 0), version: 9, isAnswered: false)
+        fixture.settle()
+    }
+
+    /// Long ago, so that retention deletes the record.
+    private static let timestamp: Int64 = 1
+
+    /// The partitions that the next fetch would read.
+    var activeCount: Int? { fixture.broker?.fetchSessions[session.id]?.active.count }
 
     var responseCount: Int { fixture.core.lane.counters.responses.value }
 
@@ -42,6 +65,8 @@ private final class FollowedBroker {
 
     /// The response to a poll: the partitions that it has news of.
     func news() throws -> [FetchResponse.PartitionData] {
+        // Nothing would come while the test's thread waits.
+        try #require(responseCount > session.epoch)
         let (response, parts) = try client.fetched()
         session = (response.sessionID, session.epoch + 1)
         return parts.map(\.0)
@@ -90,6 +115,54 @@ struct IdleFollowerTests {
         try broker.poll()
         broker.fixture.advance(milliseconds: 500)
         #expect(broker.responseCount == 2)
+    }
+
+    @Test("a follower with everything is told of a new record at once")
+    func record() throws {
+        let broker = try idle()
+        #expect(broker.activeCount == 0)
+        try broker.produce()
+        #expect(try broker.news().map { $0.records?.range?.isEmpty } == [false])
+    }
+
+    @Test("the time in which a follower had everything does not count when it falls behind")
+    func fallsBehind() throws {
+        let broker = try FollowedBroker()
+        let core = broker.fixture.core
+        let leader = try core.leader(of: TopicPartition(topic: "events", partition: 0))
+        try broker.poll([(0, 0), (1, 0)])
+        broker.fixture.advance(milliseconds: 500)
+        #expect(!core.replicas.needsTicks)
+        broker.fixture.advance(milliseconds: 60_000)
+        try broker.produce()
+        for _ in 0..<4 { broker.fixture.advance(milliseconds: 500) }
+        #expect(leader.followerStatus(now: core.monotonicTime).map(\.lag) == [.seconds(2)])
+    }
+
+    @Test("a follower that the controller takes out of sync is answered, and its next fetch counts")
+    func removed() throws {
+        let broker = try idle()
+        broker.apply(inSync: [1], partitionEpoch: 1)
+        #expect(broker.responseCount == 2)
+        _ = try broker.news()
+        #expect(broker.activeCount == 1)
+    }
+
+    @Test("a follower with everything learns that retention has moved the log start")
+    func retention() throws {
+        let broker = try idle()
+        try broker.produce()
+        _ = try broker.news()
+        try broker.poll([(0, 1)])
+        broker.fixture.advance(milliseconds: 500)
+        #expect(try broker.news().map(\.highWatermark) == [Offset(1)])
+        try broker.poll()
+        #expect(broker.activeCount == 0)
+        let before = broker.responseCount
+        #expect(broker.fixture.core.logs.deleteOldSegments() == 1)
+        broker.fixture.settle()
+        try #require(broker.responseCount == before + 1)
+        #expect(try broker.news().map(\.logStartOffset) == [Offset(1)])
     }
 
     @Test("a follower that asks for another partition gets the answer that it waits for")

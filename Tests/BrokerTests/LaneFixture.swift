@@ -57,6 +57,9 @@ final class LaneFixture {
         resolver.finish()
     }
 
+    /// Nil before `listen`.
+    var broker: BrokerLane? { lanes?.first }
+
     /// Runs turns until everything that was submitted, written or synced is done.
     func settle() {
         for _ in 0..<10 {

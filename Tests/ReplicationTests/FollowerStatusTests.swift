@@ -42,6 +42,21 @@ struct FollowerStatusTests {
         status = leader.followerStatus(now: .seconds(9))
         #expect(status[0].lag == .zero && status[0].logEndOffset == Offset(5))
     }
+
+    @Test("the time in which a partition had no new records is no lag")
+    func quiet() throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture)
+        for id in [2, 3] as [Int32] { _ = try leader.takeProgress(progress(id, 0), now: .seconds(1)) }
+        fixture.manager.tick(now: .seconds(2))
+        #expect(!fixture.manager.needsTicks)
+        try append(5, to: leader, fixture)
+        #expect(fixture.manager.needsTicks)
+        fixture.manager.resumeTicks(now: .seconds(600))
+        #expect(leader.followerStatus(now: .seconds(601)).map(\.lag) == [.seconds(1), .seconds(1)])
+        fixture.manager.tick(now: .seconds(602))
+        #expect(leader.followerStatus(now: .seconds(603)).map(\.lag) == [.seconds(3), .seconds(3)])
+    }
 }
 
 @Suite("Records deleted on all replicas")

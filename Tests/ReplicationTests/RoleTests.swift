@@ -77,7 +77,9 @@ struct RoleTests {
         #expect(change.previous == pair.current)
         #expect(change.coordinators == step.coordinators)
         switch step.requests {
-        case .none, .keepWaiting: #expect(producer.errors.isEmpty && fetch.advanced.isEmpty)
+        case .none: #expect(producer.errors.isEmpty && fetch.advanced.isEmpty)
+        // The fetch reads again, and may find that its leader epoch is over.
+        case .keepWaiting: #expect(producer.errors.isEmpty && fetch.advanced == [2])
         case .refuse:
             guard case .notLeader = producer.errors.first?.error else {
                 Issue.record("\(producer.errors)")

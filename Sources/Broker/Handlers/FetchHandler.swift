@@ -27,9 +27,16 @@ enum FetchHandler {
         guard context.broker.hasBegun else {
             return context.connection.close(because: "the node is starting")
         }
-        guard let (session, parts) = open(request, context) else { return }
-        var limit = min(max(Int(request.maxBytes), 0), context.core.configuration.fetchByteCount)
         let replica = replica(request, context)
+        let parts = asked(request, context)
+        let session: FetchSession?
+        do throws(SessionRefusal) {
+            session = try self.session(request, parts, replica, context)
+        } catch {
+            context.logRefusal("fetch session refused") { [LogField("error", error.code)] }
+            return context.respond(FetchResponse(errorCode: error.code))
+        }
+        var limit = min(max(Int(request.maxBytes), 0), context.core.configuration.fetchByteCount)
         let quotas = context.broker.quotas
         if quotas.isActive, replica == nil,
             let allowed = quotas.fetchAllowance(context.caller, now: context.core.lane.now)
@@ -44,23 +51,10 @@ enum FetchHandler {
         if let replica, request.sessionEpoch == finalEpoch, parts.contains(where: { $0.byteLimit > 0 }) {
             context.broker.endIdleFetches(of: replica.nodeID)
         }
-        let allowed =
-            context.broker.isAuthorizing ? readable(parts, isFollower: replica != nil, context) : .all
         let operation = FetchOperation(
-            context, session, terms, waitMilliseconds: Int64(request.maxWaitMilliseconds),
-            items: parts.map {
-                if $0.topic.isEmpty { return FetchItem($0, refusal: .unknownTopicID) }
-                return FetchItem($0, refusal: allowed.contains($0.topic) ? .none : .topicAuthorizationFailed)
-            })
-        operation.start()
-    }
-
-    /// Followers read all topics, or none.
-    private static func readable(
-        _ parts: [FetchPart], isFollower: Bool, _ context: RequestContext
-    ) -> AllowedNames {
-        if isFollower { return context.allowsOnCluster(.clusterAction) ? .all : .some([]) }
-        return context.allowed(.read, .topic, parts.lazy.map(\.topic).filter { !$0.isEmpty })
+            context, terms, waitMilliseconds: Int64(request.maxWaitMilliseconds), session: session,
+            isIncremental: session != nil && request.sessionEpoch != initialEpoch)
+        operation.start(parts)
     }
 
     /// The follower that fetches; nil for a consumer.
@@ -80,50 +74,44 @@ enum FetchHandler {
         return ConsumerPlace(rack: isChosen ? request.rackID : nil, listener: context.listener)
     }
 
-    /// Finds out what is to be fetched. Answers an error of the session itself.
-    private static func open(
-        _ request: FetchRequest, _ context: RequestContext
-    ) -> (FetchSessionContext, [FetchPart])? {
-        let broker = context.broker
-        let sessions = broker.fetchSessions
-        guard context.version >= 7, request.sessionEpoch != finalEpoch else {
-            if request.sessionID != 0 { sessions.remove(request.sessionID) }
-            return (.none, asked(request, context))
-        }
+    private struct SessionRefusal: Error { let code: ErrorCode }
+
+    /// The session of the request, with its changes; nil if it wants none, or there is no room for one.
+    private static func session(
+        _ request: FetchRequest, _ parts: [FetchPart], _ replica: FetchingReplica?, _ context: RequestContext
+    ) throws(SessionRefusal) -> FetchSession? {
+        let sessions = context.broker.fetchSessions
         let usesTopicIDs = context.version >= 13
-        if request.sessionEpoch == initialEpoch {
+        let epoch = context.version >= 7 ? request.sessionEpoch : finalEpoch
+        let now = context.core.lane.now
+        let session: FetchSession
+        if epoch == finalEpoch || epoch == initialEpoch {
             if request.sessionID != 0 { sessions.remove(request.sessionID) }
-            let parts = asked(request, context)
-            if parts.isEmpty { return (.none, []) }
-            let session = sessions.make(
-                partCount: parts.count, usesTopicIDs: usesTopicIDs,
-                isPrivileged: replica(request, context) != nil,
-                now: broker.core.lane.now)
-            for part in parts { session?.set(part) }
-            return (FetchSessionContext(session, isIncremental: false), parts)
+            guard epoch == initialEpoch, !parts.isEmpty,
+                let made = sessions.make(
+                    partCount: parts.count, usesTopicIDs: usesTopicIDs, isPrivileged: replica != nil, now: now
+                )
+            else { return nil }
+            session = made
+        } else {
+            guard let known = sessions[request.sessionID] else { throw .init(code: .fetchSessionIDNotFound) }
+            guard known.epoch == epoch else { throw .init(code: .invalidFetchSessionEpoch) }
+            guard known.usesTopicIDs == usesTopicIDs else { throw .init(code: .fetchSessionTopicIDError) }
+            known.epoch = FetchSession.next(epoch)
+            known.lastUsed = now
+            session = known
         }
-        guard let session = sessions[request.sessionID] else {
-            refuse(context, .fetchSessionIDNotFound)
-            return nil
-        }
-        guard session.epoch == request.sessionEpoch else {
-            refuse(context, .invalidFetchSessionEpoch)
-            return nil
-        }
-        guard session.usesTopicIDs == usesTopicIDs else {
-            refuse(context, .fetchSessionTopicIDError)
-            return nil
-        }
-        return (FetchSessionContext(session, isIncremental: true), update(session, request, context))
+        session.takeRequest(
+            of: FetchSession.Reader(
+                nodeID: replica?.nodeID, brokerEpoch: replica?.brokerEpoch,
+                isolationLevel: request.isolationLevel))
+        for part in parts { session.set(part) }
+        if epoch != initialEpoch { update(session, request, context) }
+        return session
     }
 
-    /// Takes over what changed, and gives all that the session wants.
-    private static func update(
-        _ session: FetchSession, _ request: FetchRequest, _ context: RequestContext
-    ) -> [FetchPart] {
-        session.epoch = FetchSession.next(session.epoch)
-        session.lastUsed = context.core.lane.now
-        for part in asked(request, context) { session.set(part) }
+    /// Takes out the partitions that the client has forgotten, and finds the names of topics.
+    private static func update(_ session: FetchSession, _ request: FetchRequest, _ context: RequestContext) {
         if !request.forgottenTopicsData.isEmpty {
             session.remove(
                 request.forgottenTopicsData.flatMap { topic in
@@ -132,11 +120,10 @@ enum FetchHandler {
                     }
                 })
         }
-        let topics = context.core.metadata.topics
-        return session.parts.map { known in
-            // A topic that nobody knew by its ID may have come about since.
-            guard known.part.topic.isEmpty, let topic = topics[known.part.topicID] else { return known.part }
-            return known.part.named(topic.name)
+        // A topic that nobody knew by its ID may have come about since.
+        for known in session.active where known.part.topic.isEmpty {
+            guard let topic = context.core.metadata.topics[known.part.topicID] else { continue }
+            known.part = known.part.named(topic.name)
         }
     }
 
@@ -171,10 +158,5 @@ enum FetchHandler {
         var known: Set<FetchSessionKey> = []
         known.reserveCapacity(parts.count)
         return parts.filter { known.insert(FetchSession.key($0, usesTopicIDs: $0.topic.isEmpty)).inserted }
-    }
-
-    private static func refuse(_ context: RequestContext, _ error: ErrorCode) {
-        context.logRefusal("fetch session refused") { [LogField("error", error)] }
-        context.respond(FetchResponse(errorCode: error))
     }
 }

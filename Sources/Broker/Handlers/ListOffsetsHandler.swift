@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -204,7 +205,7 @@ extension FollowerReport {
             followers: leader.followerStatus(now: now).map {
                 Follower(
                     nodeID: $0.nodeID, logEndOffset: $0.logEndOffset ?? Offset(-1),
-                    lagMilliseconds: $0.lag.map { Int64($0 / .milliseconds(1)) } ?? -1)
+                    lagMilliseconds: $0.lag?.wholeMilliseconds ?? -1)
             })
     }
 }

@@ -152,6 +152,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Refuses requests that wait for replicas, and drops them: they hold the lane.
     func endReplicas() {
         core.replicas.close()
+        fetchSessions.removeAll()
         wokenFetches.removeAll()
     }
 
@@ -171,7 +172,6 @@ final class BrokerLane: @unchecked Sendable {
         updateSettings()
         updateBrokers()
         for topic in image.topics.all { applyAll(topic) }
-        messenger.updateTimer()
         hasBegun = true
     }
 
@@ -208,6 +208,7 @@ final class BrokerLane: @unchecked Sendable {
         }
         if resources.contains(where: { $0.type == .clientMetrics }) { telemetry?.updateSubscriptions(core) }
         if !delta.changedBrokers.isEmpty { updateBrokers() }
+        if delta.changesAccessControl { fetchSessions.forgetReaders() }
         if !delta.coordination.isEmpty { for wait in coordinationWaits.all { wait.note(delta.coordination) } }
         for (id, deleted) in delta.deletedTopics {
             remove(deleted.name, deleted.partitionCount)
@@ -223,7 +224,6 @@ final class BrokerLane: @unchecked Sendable {
         for resource in resources where resource.type == .topic {
             if let topic = metadata.topics[resource.name] { applyAll(topic) }
         }
-        messenger.updateTimer()
         if !delta.changedBrokers.isEmpty { core.lostBrokers.brokersChanged(metadata.brokers) }
     }
 

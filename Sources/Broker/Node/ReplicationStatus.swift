@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterMetadata
 internal import LogStorage
 internal import RecordFormat
@@ -123,7 +124,7 @@ extension ReplicaManager {
                         missingRecordCount: follower.logEndOffset.map {
                             max(endOffset.rawValue - $0.rawValue, 0)
                         },
-                        milliseconds: follower.lag.map { Int64($0 / .milliseconds(1)) }))
+                        milliseconds: follower.lag?.wholeMilliseconds))
             }
         }
         return (offlineCount, followers)

@@ -22,23 +22,24 @@ struct FetchYield {
 
 /// The partitions of a fetch that belong to one lane: read there, and waiting there for more.
 final class FetchGroup: FetchWaiter, @unchecked Sendable {
-    // @unchecked: touched on the owner's lane only, but for what never changes once it is read.
+    // @unchecked: touched on the owner's lane only, but for `add` and what never changes.
 
     private var items: [FetchItem] = []
     private let operation: FetchOperation
     let owner: BrokerLane
     private(set) var isFinished = false
-    /// What the request says about a follower's log holds for the first read only.
-    private var isFirstRead = true
+    /// What the request says about a follower's log holds for the first read of its fetch only.
+    private var isFirstRead: Bool
 
     init(_ item: FetchItem, operation: FetchOperation, owner: BrokerLane, expecting count: Int) {
         items.reserveCapacity(count)
         items.append(item)
         self.operation = operation
         self.owner = owner
+        isFirstRead = !operation.hasRead
     }
 
-    /// Adds a partition, before the first read.
+    /// Adds a partition, on the connection's lane: before the first read, or in a session between two reads.
     func add(_ item: FetchItem) { items.append(item) }
 
     /// Reads the partitions. If they have fewer bytes than `fetch.min.bytes`, they are read again when one of
@@ -95,6 +96,10 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         item.answer.take(
             try replica.read(
                 from: item.part.fetchOffset, maximumByteCount: limit, limit: operation.terms.isolation))
+        if let part = item.sessionPart, item.answer.byteCount == 0, isComplete(item, leader) {
+            item.answer.isComplete = true
+            wait(part, at: replica)
+        }
         item.answer.isCrowdedOut = !isFirst && limit < item.part.byteLimit
         // A batch is sent whole, but only the first of an answer may be larger than what was allowed.
         if !isFirst && item.answer.byteCount > limit { item.answer.dropRecords() }
@@ -102,13 +107,20 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         if operation.terms.wantsAborted {
             item.answer.abortedTransactions = try aborted(item.part, item.answer, replica.log)
         }
-        guard let follower = operation.terms.replica, let leader else { return }
-        item.answer.isOutOfSync = !leader.assignment.inSyncReplicas.contains(follower.nodeID)
+        guard isFollower, let leader else { return }
         item.answer.isThrottled = leader.assignment.isThrottledAsLeader
         // Woken without new records: others were deleted, which the follower is to do too.
         item.answer.hasDeletion =
             !isFirstRead && item.part.logStartOffset >= .zero
             && item.part.logStartOffset < item.answer.logStartOffset
+    }
+
+    /// See `FetchAnswer.isComplete`.
+    private func isComplete(_ item: FetchItem, _ leader: LeaderReplica?) -> Bool {
+        let end = operation.terms.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark
+        guard item.part.fetchOffset == end else { return false }
+        guard let follower = operation.terms.replica, let leader else { return true }
+        return end == leader.log.writtenEndOffset && leader.hasAllInSync(follower: follower.nodeID)
     }
 
     /// What the leader answers without looking for records; nil if it has to look.
@@ -136,7 +148,6 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         else { return nil }
         var answer = FetchAnswer(leader.log)
         answer.throttlePause = pause
-        answer.isOutOfSync = true
         return answer
     }
 
@@ -170,11 +181,21 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
     }
 
     private func register() {
-        for (index, item) in items.enumerated() where !item.isWatched {
+        for (index, item) in items.enumerated() where !item.isWatched && !item.answer.isComplete {
             guard let replica = try? replica(item.part.topicPartition, leaderEpoch: .none) else { continue }
-            item.isWatched = true
-            replica.wait(self, part: index, limit: operation.terms.isolation)
+            if let part = item.sessionPart {
+                wait(part, at: replica)
+            } else {
+                item.isWatched = true
+                replica.wait(self, part: index, limit: operation.terms.isolation)
+            }
         }
+    }
+
+    private func wait(_ part: FetchSessionPart, at replica: any ReadableReplica) {
+        part.wait(
+            at: replica, limit: operation.terms.isolation, on: owner.core.lane,
+            for: operation.context.core.lane)
     }
 
     func partitionAdvanced(part: Int) {

@@ -22,10 +22,14 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private enum State { case reading, waiting, idle, answered }
 
     let context: RequestContext
-    private let session: FetchSessionContext
+    /// Nil without one.
+    private let session: FetchSession?
+    /// Only what changed is told.
+    private let isIncremental: Bool
     let terms: FetchTerms
     private let waitMilliseconds: Int64
-    private let items: [FetchItem]
+    /// In a session: its active partitions, in the same order.
+    private var items: [FetchItem] = []
     private var groups: [FetchGroup] = []
     /// Those of other lanes that partitions may hold.
     private var awaitedGroups: [FetchGroup] = []
@@ -43,36 +47,35 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private var isWoken = false
     /// A fetch is idle once at most.
     private var hasBeenIdle = false
+    /// Whether the lanes have been asked to read.
+    private(set) var hasRead = false
     /// When it began to wait.
     private var waitStart: UInt64?
 
+    /// - Parameter isIncremental: false for the first fetch of a session, and without one.
     init(
-        _ context: RequestContext, _ session: FetchSessionContext, _ terms: FetchTerms,
-        waitMilliseconds: Int64, items: [FetchItem]
+        _ context: RequestContext, _ terms: FetchTerms, waitMilliseconds: Int64, session: FetchSession?,
+        isIncremental: Bool
     ) {
         self.context = context
-        self.session = session
         self.terms = terms
         self.waitMilliseconds = waitMilliseconds
-        self.items = items
-        isTimeUp = waitMilliseconds <= 0 || items.isEmpty || items.contains(where: \.isRefused)
-        makeGroups()
+        self.session = session
+        self.isIncremental = isIncremental
+        isTimeUp = waitMilliseconds <= 0
     }
 
-    private func makeGroups() {
-        let lanes = context.broker.siblings
-        let share = items.count / lanes.placement.laneCount + 1
-        for item in items where !item.isRefused {
-            let owner = lanes.owner(of: item.part.topicPartition)
-            if let group = groups.first(where: { $0.owner === owner }) {
-                group.add(item)
-            } else {
-                groups.append(FetchGroup(item, operation: self, owner: owner, expecting: share))
-            }
+    /// - Parameter parts: what to read without a session.
+    func start(_ parts: [FetchPart]) {
+        if let session {
+            session.begin(self)
+            followSession()
+        } else {
+            let readable = terms.readable(parts.map(\.topic), context)
+            items.reserveCapacity(parts.count)
+            for part in parts { add(FetchItem(part, readable: readable), of: parts.count) }
         }
-    }
-
-    func start() {
+        if session?.count ?? parts.count == 0 { isTimeUp = true }
         if !isTimeUp {
             let lane = context.core.lane
             timer = lane.schedule(at: lane.moment(afterMilliseconds: waitMilliseconds), self)
@@ -80,9 +83,38 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         read()
     }
 
+    /// - Parameter count: of all partitions that are known so far.
+    private func add(_ item: FetchItem, of count: Int) {
+        items.append(item)
+        if item.isRefused {
+            isTimeUp = true
+            return
+        }
+        let lanes = context.broker.siblings
+        let owner = lanes.owner(of: item.part.topicPartition)
+        if let group = groups.first(where: { $0.owner === owner }) { return group.add(item) }
+        let share = count / lanes.placement.laneCount + 1
+        groups.append(FetchGroup(item, operation: self, owner: owner, expecting: share))
+    }
+
+    /// Adds the partitions that have become active in the session. Before each read, which takes in all
+    /// news until then.
+    private func followSession() {
+        guard let session, session.fetch === self else { return }
+        let active = session.active
+        for part in active { part.hasNews = false }
+        let added = active[items.count...]
+        if added.isEmpty { return }
+        let readable = terms.readable(added.map(\.part.topic), context)
+        if items.isEmpty { items.reserveCapacity(active.count) }
+        for part in added { add(FetchItem(part.part, of: part, readable: readable), of: active.count) }
+    }
+
     // MARK: Reading
 
     private func read() {
+        if hasRead { followSession() }
+        hasRead = true
         leaveIdle()
         state = .reading
         isWoken = false
@@ -129,15 +161,15 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     // MARK: Idle followers
 
-    // Where nothing is written, fetches of followers would be answered, sent again and read again all the
-    // time for nothing, the more the more partitions there are.
+    // Where nothing is written, fetches of followers would be answered and sent again all the time for
+    // nothing.
 
     private var mayOutlastTime: Bool { isHeld && !hasBeenIdle && terms.replica != nil }
 
     /// Whether time is up for a follower in sync that has everything and knows it.
     private var mayIdle: Bool {
-        yield.byteCount == 0 && mayOutlastTime && !isWoken
-            && !items.contains { $0.answer.isUrgent || $0.answer.isOutOfSync } && session.isSettled(items)
+        isIncremental && mayOutlastTime && !isWoken && !yield.isUrgent
+            && items.allSatisfy { $0.answer.isComplete && $0.sessionPart?.knows($0.answer) == true }
     }
 
     private func beginIdling() {
@@ -171,7 +203,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         guard throttleTimer == nil, terms.replica != nil,
             let pause = items.lazy.compactMap(\.answer.throttlePause).min()
         else { return }
-        let milliseconds = Int64(pause / .milliseconds(1)) + 1
+        let milliseconds = pause.wholeMilliseconds + 1
         throttleTimer = context.core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
             self?.throttleTimer = nil
             self?.wake()
@@ -194,6 +226,13 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         // While the lanes read, the news may be in what they find or not: they are asked again if it is not
         // enough.
         if state == .waiting || state == .idle { context.broker.noteWoken(self) }
+    }
+
+    /// The session tells this fetch of no more news: it has a later one, or is gone.
+    func expire() {
+        isTimeUp = true
+        hasBeenIdle = true
+        wake()
     }
 
     func readAgain() {
@@ -220,6 +259,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private func end() {
         leaveIdle()
         state = .answered
+        session?.end(self)
         if let timer { context.core.lane.cancel(timer) }
         timer = nil
         if let throttleTimer { context.core.lane.cancel(throttleTimer) }
@@ -231,6 +271,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     }
 
     private func answer() {
+        let isCurrent = session?.fetch === self
         end()
         if yield.byteCount > terms.maximumByteCount { trim() }
         countThrottled()
@@ -244,10 +285,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         }
         var regions: [FileRegion] = []
         if yield.byteCount > 0 { regions.reserveCapacity(items.count) }
-        var response = FetchedPartitions(sessionID: session.responseID)
+        var response = FetchedPartitions(sessionID: session?.id ?? 0)
         response.partitions.reserveCapacity(items.count)
         var hints = LeaderHints(context, since: 16)
-        for (index, item) in items.enumerated() {
+        for item in items {
             let error = item.answer.error
             if error != .none {
                 log(item.part, item.answer)
@@ -255,7 +296,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
                 context.span?.noteErrors([error])
             }
             context.span?.noteTopic(item.part.topic)
-            guard session.mustTell(item, at: index) else { continue }
+            if item.sessionPart?.takeNews(item) == false && isIncremental { continue }
             var told = FetchedPartitions.Partition(
                 topic: item.part.topic, topicID: item.part.topicID, index: item.part.partition)
             item.answer.fill(&told)
@@ -271,7 +312,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             }
             response.partitions.append(told)
         }
-        session.finish(items, context.core.lane.now)
+        session?.lastUsed = context.core.lane.now
+        if isCurrent { session?.noteResponse(items) }
         response.nodeEndpoints = hints.endpoints.map {
             .init(nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
         }
@@ -291,8 +333,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A
     /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
     private func answerNothing(pausing milliseconds: Int64) {
-        if !session.isIncremental { context.broker.fetchSessions.remove(session.responseID) }
-        let id = session.isIncremental ? session.responseID : 0
+        if let session, !isIncremental { context.broker.fetchSessions.remove(session.id) }
+        let id = isIncremental ? session?.id ?? 0 : 0
         context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
     }
 

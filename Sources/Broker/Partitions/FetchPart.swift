@@ -2,6 +2,7 @@ internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
 internal import Replication
+internal import Security
 
 /// What a client wants to read of a partition.
 struct FetchPart: Sendable {
@@ -73,8 +74,9 @@ struct FetchAnswer: Sendable {
     var preferredReplica: Int32?
     /// The follower has records that were deleted here.
     var hasDeletion = false
-    /// The follower is not in sync, and joins only by a fetch.
-    var isOutOfSync = false
+    /// The reader has all records, and if it is a follower, the leader knows so and has it in sync. Another
+    /// read finds the same until the replica wakes its waiters.
+    var isComplete = false
     /// See `PartitionAssignment.topicNumber`.
     var topicNumber = 0
     /// Where the client's log and this one part ways.
@@ -143,14 +145,21 @@ final class FetchItem: @unchecked Sendable {
     // connection's; `isWatched` is always the former's.
 
     let part: FetchPart
+    /// Nil without a session.
+    let sessionPart: FetchSessionPart?
     /// Refused before any lane was asked.
     let isRefused: Bool
     var answer: FetchAnswer
     /// The partition tells the group when it has more.
     var isWatched = false
 
-    init(_ part: FetchPart, refusal: ErrorCode = .none) {
+    /// - Parameter readable: see `FetchTerms.readable`.
+    init(_ part: FetchPart, of sessionPart: FetchSessionPart? = nil, readable: AllowedNames) {
+        let refusal: ErrorCode =
+            part.topic.isEmpty
+            ? .unknownTopicID : readable.contains(part.topic) ? .none : .topicAuthorizationFailed
         self.part = part
+        self.sessionPart = sessionPart
         isRefused = refusal != .none
         answer = FetchAnswer(refusal)
     }
@@ -177,5 +186,12 @@ struct FetchTerms: Sendable {
 
     var wantsAborted: Bool {
         if case .lastStableOffset = isolation { true } else { false }
+    }
+
+    /// The topics that the caller may read. Followers read all, or none.
+    func readable(_ topics: @autoclosure () -> [String], _ context: RequestContext) -> AllowedNames {
+        guard context.broker.isAuthorizing else { return .all }
+        if replica != nil { return context.allowsOnCluster(.clusterAction) ? .all : .some([]) }
+        return context.allowed(.read, .topic, topics().filter { !$0.isEmpty })
     }
 }

@@ -57,6 +57,10 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
 
     /// Sends what the replicas have to send. At the end of each turn, once its appends are written.
     func endTurn() {
+        if timer == nil && core.replicas.needsTicks {
+            core.replicas.resumeTicks(now: now)
+            scheduleTick()
+        }
         guard core.replicas.hasEffects else { return }
         let effects = core.replicas.takeEffects(now: now)
         if !effects.proposals.isEmpty { propose(effects.proposals) }
@@ -91,9 +95,8 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         core.replicas.throttles.follower.setRate(settings[BrokerSettings.followerThrottledRate])
     }
 
-    /// Checks followers and retries from time to time while partitions have replicas on other brokers.
-    func updateTimer() {
-        if timer != nil || !core.replicas.needsTicks { return }
+    /// Followers are checked from time to time while some may fall behind. An idle lane is not woken for it.
+    private func scheduleTick() {
         let moment = core.lane.nextMoment(everyMilliseconds: ReplicaManager.tickInterval.wholeMilliseconds)
         timer = core.lane.schedule(at: moment, self)
     }
@@ -101,7 +104,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     func timerFired(_ tag: UInt64) {
         if tag == Self.retryTag { retry = nil } else { timer = nil }
         core.replicas.tick(now: now)
-        updateTimer()
+        if timer == nil && core.replicas.needsTicks { scheduleTick() }
     }
 
     // MARK: In-sync replicas

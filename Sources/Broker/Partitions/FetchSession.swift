@@ -1,0 +1,144 @@
+internal import KafkaProtocol
+internal import RecordFormat
+
+/// Names a partition within a session: by the topic's ID where the client knows it, else by its name.
+struct FetchSessionKey: Hashable {
+    let topic: String
+    let topicID: TopicID
+    let partition: Int32
+}
+
+/// A client's partitions, remembered between its fetches. On the lane of the connection.
+///
+/// A fetch reads only the active partitions, so that its cost does not grow with the idle ones
+/// (docs/decisions/0022-idle-partitions-of-a-fetch-session-are-not-read.md).
+///
+/// | a partition is | until |
+/// | --- | --- |
+/// | active: each fetch reads it | a response leaves the client with all its records and offsets |
+/// | idle: it waits at its replica | the replica changes, or a request names it |
+final class FetchSession {
+    /// What decides whether a client has all records, and what it has to wait for.
+    struct Reader: Equatable {
+        /// Of a follower.
+        let nodeID: Int32?
+        let brokerEpoch: Int64?
+        let isolationLevel: Int8
+    }
+
+    let id: Int32
+    let usesTopicIDs: Bool
+    /// Of a follower: is not given up for a client.
+    let isPrivileged: Bool
+    let createdAt: UInt64
+    var lastUsed: UInt64
+    /// Of the next request.
+    var epoch: Int32 = 1
+    /// In the order in which they get room in a response. While a fetch is under way they are only added to.
+    private(set) var active: [FetchSessionPart] = []
+    /// The fetch that is under way.
+    private(set) var fetch: FetchOperation?
+    private var parts: [FetchSessionKey: FetchSessionPart] = [:]
+    private var reader: Reader?
+
+    init(id: Int32, usesTopicIDs: Bool, isPrivileged: Bool, now: UInt64) {
+        self.id = id
+        self.usesTopicIDs = usesTopicIDs
+        self.isPrivileged = isPrivileged
+        createdAt = now
+        lastUsed = now
+    }
+
+    var count: Int { parts.count }
+
+    static func key(_ part: FetchPart, usesTopicIDs: Bool) -> FetchSessionKey {
+        FetchSessionKey(
+            topic: usesTopicIDs ? "" : part.topic, topicID: usesTopicIDs ? part.topicID : .none,
+            partition: part.partition)
+    }
+
+    /// The epoch after one: 1 follows the largest, as 0 begins a session.
+    static func next(_ epoch: Int32) -> Int32 { epoch == Int32.max ? 1 : epoch + 1 }
+
+    // MARK: What a request changes
+
+    /// A request has arrived. With another reader than before, all partitions are read and told again.
+    func takeRequest(of reader: Reader) {
+        fetch.take()?.expire()
+        if reader == self.reader { return }
+        self.reader = reader
+        let known = active + parts.values.filter { !$0.isActive }
+        removeAll()
+        for old in known { set(old.part) }
+    }
+
+    func forgetReader() { reader = nil }
+
+    /// Adds a partition, or replaces what is wanted of it.
+    func set(_ part: FetchPart) {
+        let key = Self.key(part, usesTopicIDs: usesTopicIDs)
+        if let known = parts[key] {
+            known.part = part
+            activate(known)
+        } else {
+            let added = FetchSessionPart(part, of: self)
+            parts[key] = added
+            active.append(added)
+        }
+    }
+
+    func remove(_ keys: [FetchSessionKey]) {
+        for key in keys { parts.removeValue(forKey: key)?.leave() }
+        active.removeAll { !$0.isActive }
+    }
+
+    /// The session is given up. Its partitions hold it until then.
+    func close() {
+        fetch.take()?.expire()
+        removeAll()
+    }
+
+    private func removeAll() {
+        for part in parts.values { part.leave() }
+        parts = [:]
+        active = []
+    }
+
+    private func activate(_ part: FetchSessionPart) {
+        if part.isActive { return }
+        part.isActive = true
+        active.append(part)
+    }
+
+    // MARK: A fetch
+
+    func begin(_ fetch: FetchOperation) { self.fetch = fetch }
+
+    /// A partition may have more to read.
+    func noteNews(of part: FetchSessionPart) {
+        part.hasNews = true
+        activate(part)
+        fetch?.wake()
+    }
+
+    /// The fetch under way has told the client of `items`. Partitions with nothing left to tell become idle.
+    /// If the size of the response has kept records back, those that were served go last, so that none is
+    /// left out for ever.
+    func noteResponse(_ items: [FetchItem]) {
+        let takeTurns = items.contains { $0.answer.isCrowdedOut }
+        var served: [FetchSessionPart] = []
+        for item in items {
+            guard let part = item.sessionPart else { continue }
+            if item.answer.isComplete && !part.hasNews {
+                part.isActive = false
+            } else if takeTurns && item.answer.byteCount > 0 {
+                part.isActive = false
+                served.append(part)
+            }
+        }
+        active.removeAll { !$0.isActive }
+        for part in served { activate(part) }
+    }
+
+    func end(_ fetch: FetchOperation) { if self.fetch === fetch { self.fetch = nil } }
+}
