@@ -224,6 +224,27 @@ struct ControllerTests {
         #expect(try fixture.start().controller.image.topics.all.map(\.name) == ["b"])
     }
 
+    @Test("after a full disk the controller's own timer brings it back, without commands or maintenance")
+    func resumesByTimer() throws {
+        let fixture = ControllerFixture()
+        fixture.settings.preallocatesSegments = false
+        let process = try fixture.start()
+        fixture.disk.install(
+            DiskFaultPlan([
+                DiskFault([.write], trigger: .nth(1), effect: .fail(.noSpace), maximumCount: 1)
+            ]))
+        #expect(throws: CommandRefusal.self) { try process.run(topic("a")) }
+        for hasRoom in [false, true] {
+            if hasRoom { process.store.watchDirectories() }
+            let deadline = fixture.clock.monotonicNanoseconds() + 1_000_000_000
+            #expect(process.controller.nextDeadlineNanoseconds == deadline)
+            fixture.clock.advance(milliseconds: 1_000)
+            process.controller.tick()
+            process.settle()
+            #expect(process.controller.isActive == hasRoom)
+        }
+    }
+
     @Test("what is committed while a snapshot is being written is in the log behind it")
     func snapshotBesideCommands() throws {
         let fixture = ControllerFixture()

@@ -62,6 +62,10 @@ final class QuorumDriver: PartitionLogObserver {
     private var failure: String?
     private let timeSource: any TimeSource
     private let logger: Logger
+    /// While the log has lost something: when `tick` tries to resume. A node that is still starting has no
+    /// other occasion, and needs the log to finish its start.
+    private var resumeTime: Duration?
+    private static let resumeInterval: Duration = .seconds(1)
 
     init(
         log: MetadataLog, member: Member, timeSource: any TimeSource, generator: SeededGenerator,
@@ -103,7 +107,7 @@ final class QuorumDriver: PartitionLogObserver {
             deadline = node?.nextDeadline
             isDeadlineKnown = true
         }
-        return deadline
+        return deadline ?? resumeTime
     }
 
     // MARK: Life
@@ -130,6 +134,7 @@ final class QuorumDriver: PartitionLogObserver {
         unsynced = Backlog()
         unread = []
         appendsAsLeader = false
+        resumeTime = nil
         life += 1
         node = RaftNode(
             replica: member.replica, promise: stored.map { QuorumPromise($0) } ?? QuorumPromise(), log: view,
@@ -164,12 +169,17 @@ final class QuorumDriver: PartitionLogObserver {
         lastVoters = voters
         node = nil
         appendsAsLeader = false
+        resumeTime = nil
     }
 
     // MARK: What comes in
 
     /// Time has passed.
     func tick() {
+        if let time = resumeTime, time <= now {
+            resumeTime = now + Self.resumeInterval
+            resume()
+        }
         node?.tick(now: now)
         run()
     }
@@ -451,6 +461,7 @@ final class QuorumDriver: PartitionLogObserver {
         if log.log.directory.failure != nil { return fail(because: "\(error)") }
         logger.log(.error, "records of the metadata log lost", [LogField("reason", error)])
         end()
+        resumeTime = now + Self.resumeInterval
         delegate?.quorumLost(because: "\(error)")
     }
 
