@@ -9,8 +9,8 @@ struct ReplicationSimulationTests {
         for seed in simulationSeeds(debug: 6, release: 20) where broken.count < 3 {
             let simulation = try ReplicationSimulation(seed: seed)
             if let failure = simulation.run() {
-                broken.append(
-                    "seed \(seed): \(failure)\n\(simulation.trace.suffix(60).joined(separator: "\n"))")
+                let lines = simulation.trace.suffix(60) + simulation.sink.lines(atLeast: .error).suffix(5)
+                broken.append("seed \(seed): \(failure)\n\(lines.joined(separator: "\n"))")
             }
             acknowledged += simulation.checker.acknowledged.reduce(0) { $0 + $1.count }
         }
