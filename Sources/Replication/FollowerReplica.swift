@@ -149,22 +149,29 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             wantsRecords: true)
     }
 
+    /// Whether the last records may be of a leader that was replaced before it committed them. The present
+    /// leader cannot tell if its log starts where this one ends: it has deleted their offsets and epochs.
+    func endsUnconfirmed(at leaderLogStart: Offset, nodeID: Int32) -> Bool {
+        leaderLogStart == log.logEndOffset && log.highWatermark < log.logEndOffset
+            && !assignment.inSyncReplicas.contains(nodeID)
+    }
+
     /// The log is a part of the leader's. Appends the records that follow in it, queued on return.
     func append(_ records: BufferSlice?, highWatermark: Offset, logStart: Offset) throws(LogError) {
-        if let records, records.byteCount > 0 { try append(records) }
+        if let records, records.byteCount > 0 { try append(records, logStart: logStart) }
         leaderOffsets = (highWatermark, logStart)
         followLeaderOffsets()
     }
 
-    private func append(_ records: BufferSlice) throws(LogError) {
+    private func append(_ records: BufferSlice, logStart: Offset) throws(LogError) {
         do {
             _ = try log.appendAsFollower(records, durably: isSynced)
         } catch {
-            guard case .unexpectedOffset(let found, _) = error, log.logStartOffset == log.logEndOffset,
-                found < log.logEndOffset
+            guard case .unexpectedOffset(let found, _) = error, found < log.logEndOffset,
+                max(log.logStartOffset, logStart) >= log.logEndOffset
             else { throw error }
-            // The leader's log starts inside of a batch, because records were deleted. An empty log begins
-            // with the whole batch; its start follows the leader's afterwards.
+            // The leader's log starts inside of a batch, because records were deleted. A log with nothing
+            // behind that start begins with the whole batch; its start follows the leader's afterwards.
             try log.truncateFullyAndStart(at: found)
             _ = try log.appendAsFollower(records, durably: isSynced)
         }
@@ -189,8 +196,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         }
     }
 
-    /// The leader has no records at the end of this log, whose own are older than all of the leader's: it
-    /// goes on, empty, where the leader's log starts.
+    /// The records of this log are older than all of the leader's: it goes on, empty, where the leader's log
+    /// starts.
     func startAnew(at leaderLogStart: Offset) throws(LogError) {
         leaderOffsets = nil
         try log.truncateFullyAndStart(at: leaderLogStart)

@@ -345,6 +345,9 @@ final class ReplicaFetcher {
                 if replica.assignment.isThrottledAsFollower {
                     context.throttles.follower.record(records?.byteCount ?? 0, now: now)
                 }
+                if replica.endsUnconfirmed(at: fetched.logStartOffset, nodeID: context.nodeID) {
+                    try replica.startAnew(at: fetched.logStartOffset)
+                }
                 try replica.append(
                     records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
                 replica.fetchState.failureCount = 0

@@ -16,11 +16,12 @@ private final class FollowerFixture {
 
     func follow(
         _ partition: TopicPartition = FollowerFixture.partition, leader: Int32 = 2, epoch: Int32 = 0,
-        durability: AckDurability = .synced
+        durability: AckDurability = .synced, isInSync: Bool = true
     ) throws -> FollowerReplica {
         var assignment = fixture.assignment(
             partition, leaderEpoch: epoch, durability: durability, replicas: [1, 2, 3])
         assignment.leader = leader
+        if !isInSync { assignment.inSyncReplicas = [2, 3] }
         fixture.manager.apply(assignment, nodeID: 1)
         return try #require(fixture.manager.follower(of: partition))
     }
@@ -241,6 +242,30 @@ struct ReplicaFetcherTests {
         _ = try follower.poll()
         #expect(replica.log.logStartOffset == Offset(20))
         #expect(replica.log.highWatermark == Offset(25))
+    }
+
+    @Test("a log that ends inside of the leader's first batch, at its log start, begins with that batch")
+    func endsInFirstBatch() throws {
+        let follower = try FollowerFixture()
+        let replica = try follower.follow()
+        follower.answer(try follower.poll(), follower.records(3, at: 0), highWatermark: 3)
+        follower.answer(try follower.poll(), follower.records(4, at: 2), highWatermark: 6, logStart: 3)
+        #expect(try follower.poll().partitions.map(\.fetchOffset) == [Offset(6)])
+        #expect(replica.log.logStartOffset == Offset(3))
+    }
+
+    @Test(
+        "records that end at the leader's log start are dropped unless they are known to be the leader's",
+        arguments: [(false, 2, false), (false, 3, true), (true, 2, true)] as [(Bool, Int64, Bool)])
+    func endsAtLogStart(isInSync: Bool, highWatermark: Int64, isKept: Bool) throws {
+        let follower = try FollowerFixture()
+        let replica = try follower.follow(isInSync: isInSync)
+        follower.answer(try follower.poll(), follower.records(3, at: 0), highWatermark: highWatermark)
+        let poll = try follower.poll()
+        let byteCount = replica.log.byteCount
+        follower.answer(poll, .records(nil), highWatermark: 3, logStart: 3)
+        #expect(replica.log.byteCount == (isKept ? byteCount : 0))
+        #expect(replica.log.logStartOffset == Offset(3) && replica.log.logEndOffset == Offset(3))
     }
 
     @Test("a partition that fails is left out for a while, longer each time, or until the metadata change")
