@@ -214,14 +214,15 @@ public final class LogStore: Sendable {
         return epochs.count == 1 ? epochs.first ?? nil : nil
     }
 
-    /// Writes the epoch of the broker's registration down for the next start.
+    /// Writes the epoch of the broker's registration down for the next start. A directory that fails at it
+    /// goes offline: after a crash it could not prove that it has what it acknowledged in this epoch.
     public func noteRegistration(brokerEpoch: Int64) {
         for opened in onlineDirectories {
             let path = LogLayout.path(opened.directory.path, LogLayout.brokerEpochFile)
             do {
                 try BrokerEpochFile.write(brokerEpoch, to: path, opened.directory.fileSystem)
             } catch {
-                // After a crash its replicas count as those that have lost records.
+                _ = opened.directory.writeFailed(error)
                 logger.log(
                     .warn, "broker epoch not written",
                     [LogField("path", path), LogField("reason", "\(error)")])

@@ -2,6 +2,7 @@ import ClusterMetadata
 import KafkaProtocol
 import RaftController
 import RecordFormat
+import SimulationKit
 import SystemIO
 import Testing
 
@@ -80,6 +81,21 @@ import Testing
         #expect(hasLeft && membership.state == .ended)
         #expect(
             controller.sent.suffix(3) == ["heartbeat 42", "heartbeat 42", "heartbeat 42 leaving"])
+    }
+
+    @Test("A broker whose disk fails when it writes its epoch stays fenced")
+    func epochNotWritten() throws {
+        let fixture = try LaneFixture()
+        let controller = FakeController()
+        let membership = BrokerMembership(fixture.core, controller)
+        fixture.disk.install(
+            DiskFaultPlan([DiskFault([.write], trigger: .nth(1), effect: .fail(.inputOutput))]))
+        membership.join(registration) { _ in }
+        try controller.register(epoch: 42)
+        membership.metadataMoved()
+        membership.serve()
+        #expect(fixture.core.logs.store.onlineDirectories.isEmpty)
+        #expect(controller.sent == ["register", "heartbeat 42 fenced"])
     }
 
     @Test("A broker that the controller has forgotten registers again; a refused one retries after a pause")

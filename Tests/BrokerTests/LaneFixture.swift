@@ -16,6 +16,7 @@ import Transport
 final class LaneFixture {
     let clock = SimulatedClock()
     let sink = RecordingLogSink()
+    let disk: SimulatedDisk
     let core: LaneCore
     let logLane: LogLane
     private let group: LaneGroup
@@ -32,7 +33,8 @@ final class LaneFixture {
         let logger = sink.logger()
         copier = ReplicaCopier(timeSource: clock)
         group = try LaneGroup(LaneSettings(laneCount: 1), timeSource: clock, log: logger)
-        let fileSystem = SimulatedDisk(clock: clock).mount()
+        disk = SimulatedDisk(clock: clock)
+        let fileSystem = disk.mount()
         try fileSystem.createDirectory("/data")
         let store = try LogStore(
             configuration.logStore, fileSystem: fileSystem, timeSource: clock, logger: logger,

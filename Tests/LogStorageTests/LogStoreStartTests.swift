@@ -37,6 +37,20 @@ struct LogStoreStartTests {
         try node.restart()
     }
 
+    @Test("the broker's epoch is stored on a full disk too, also one with fewer digits")
+    func epochOnFullDisk() throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        node.store.noteRegistration(brokerEpoch: 99)
+        for epoch: Int64 in [1_000, 7] {
+            node.disk.setCapacity(node.disk.usedByteCount)
+            node.store.noteRegistration(brokerEpoch: epoch)
+            #expect(node.store.onlineDirectories.count == 1)
+            node.disk.setCapacity(nil)
+            try node.restart(power: true)
+            #expect(node.store.lastBrokerEpoch == epoch)
+        }
+    }
+
     @Test("their state tells room, rejected appends and failures")
     func status() throws {
         let node = try LogManagerTests.Node(directories: ["/one", "/two"])

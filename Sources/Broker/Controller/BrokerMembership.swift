@@ -137,9 +137,11 @@ final class BrokerMembership {
         let isStarting = state == .learning || state == .recovering
         guard isStarting || state == .serving || state == .leaving, !awaitsHeartbeatAnswer else { return }
         awaitsHeartbeatAnswer = true
+        // Without a log directory it has nothing to serve, and may not have been able to store its epoch.
+        let wantsFence = isStarting || core.logs.store.onlineDirectories.isEmpty
         var heartbeat = BrokerHeartbeat(
             brokerID: core.nodeID, brokerEpoch: epoch, metadataOffset: client.committedOffset,
-            wantsFence: isStarting, wantsShutDown: state == .leaving)
+            wantsFence: wantsFence, wantsShutDown: state == .leaving)
         let failures = core.directoryIDs { $0.failure != nil }
         heartbeat.offlineDirectories = failures
         heartbeat.cordonedDirectories = core.directoryIDs { core.logs.cordonedPaths.contains($0.path) }

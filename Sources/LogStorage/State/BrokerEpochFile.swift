@@ -20,7 +20,27 @@ public enum BrokerEpochFile {
     }
 
     static func write(_ epoch: Int64, to path: String, _ fileSystem: any FileSystem) throws(StateFileError) {
-        try AtomicFile.replace(path, with: Array("\(epoch)\n".utf8), fileSystem)
+        let bytes = Array("\(epoch)\n".utf8)
+        do throws(StateFileError) {
+            try AtomicFile.replace(path, with: bytes, fileSystem)
+        } catch {
+            guard case .io(let cause) = error, cause.operation != .sync, cause.operation != .syncDirectory,
+                cause.errno.meansNoSpace, let file = try? fileSystem.open(path, .readWrite)
+            else { throw error }
+            try overwrite(file, with: bytes)
+        }
+    }
+
+    /// On a full disk the old file still has its block. A crash may leave a file that `parse` refuses, which
+    /// is no worse than the old epoch.
+    private static func overwrite(_ file: any File, with bytes: [UInt8]) throws(StateFileError) {
+        do throws(IOError) {
+            try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
+            try file.truncate(to: Int64(bytes.count))
+            try file.sync(.data)
+        } catch {
+            throw .io(error)
+        }
     }
 
     /// Nil when it is not the content of such a file.
