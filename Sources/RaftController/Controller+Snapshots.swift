@@ -16,12 +16,11 @@ extension Controller {
         var isUnderWay = false
     }
 
-    /// What has to be done about once a second: ends users' sessions that are over, goes on with a log that
-    /// has wanted for room, and begins a snapshot when it is time.
+    /// What has to be done about once a second: ends users' sessions that are over, and begins a snapshot
+    /// when it is time.
     /// - Returns: a snapshot to be written by whatever thread, and then handed to `finish`.
     public func beginMaintenance() -> SnapshotJob? {
         sessions.tick()
-        if isRunning && !isActive { quorum.resume() }
         guard isRunning, let since = snapshotState.dirtySinceMilliseconds else { return nil }
         let age = Int64(timeSource.monotonicNanoseconds() / 1_000_000 - since)
         let byteCount = quorum.log.log.byteCount - snapshotState.byteCountBefore
