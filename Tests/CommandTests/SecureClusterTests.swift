@@ -88,7 +88,10 @@ struct SecureClusterTests {
         let nodes = try Nodes([1, 2, 3, 4])
         for id in 1...3 { try nodes.format(id) }
         for id in 1...3 { try nodes.start(id) }
-        let made = try nodes.dmq(["topic", "create", "events", "--replicas", "3", "--timeout", "60s"])
+        // The first broker answers before the others have registered.
+        let create = ["topic", "create", "events", "--replicas", "3", "--timeout", "60s"]
+        var made = try nodes.dmq(create)
+        for _ in 0..<300 where made.errors.contains("needs 3 brokers") { made = try nodes.dmq(create) }
         #expect(made.status == 0, "\(made.errors)\n\(nodes.log(1))")
         let added = try nodes.dmq(["user", "add", "second"], input: "other\n")
         #expect(added.status == 0, "\(added.errors)")
