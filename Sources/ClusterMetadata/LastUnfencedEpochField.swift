@@ -1,5 +1,4 @@
 public import KafkaProtocol
-internal import RecordFormat
 
 /// A tagged field of dmq's own in RegisterBrokerRecord, which Kafka skips: `BrokerImage.lastUnfencedEpoch`,
 /// eight bytes, big endian. Without it the registration counts as one that has been unfenced.
@@ -8,15 +7,9 @@ public enum LastUnfencedEpochField {
 
     /// The field for a registration that is fenced, and replaces one with this epoch.
     public static func make(_ epoch: Int64) -> UnknownTaggedField {
-        var writer = ByteWriter()
-        writer.write(epoch)
-        return UnknownTaggedField(tag: tag, bytes: writer.bytes)
+        UnknownTaggedField(tag: tag, number: epoch)
     }
 
     /// Nil without the field.
-    static func read(_ fields: [UnknownTaggedField]) -> Int64? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
-        var reader = ByteReader(bytes.span.bytes)
-        return try? reader.read(Int64.self)
-    }
+    static func read(_ fields: [UnknownTaggedField]) -> Int64? { fields.number(tag: tag) }
 }

@@ -4,7 +4,6 @@
 /// The value has 8 bytes: milliseconds since 1970.
 public enum CommitTime {
     private static let tag: UInt32 = 10_000
-    private static let byteCount = 8
 
     /// For a group in a request.
     public static let question = UnknownTaggedField(tag: tag, bytes: [])
@@ -16,15 +15,9 @@ public enum CommitTime {
 
     /// For a partition in a response.
     public static func field(_ milliseconds: Int64) -> UnknownTaggedField {
-        UnknownTaggedField(
-            tag: tag, bytes: (0..<byteCount).map { UInt8(truncatingIfNeeded: milliseconds >> (56 - 8 * $0)) })
+        UnknownTaggedField(tag: tag, number: milliseconds)
     }
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
-    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes, bytes.count == byteCount else {
-            return nil
-        }
-        return Int64(bitPattern: bytes.reduce(0) { $0 << 8 | UInt64($1) })
-    }
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? { fields.number(tag: tag) }
 }

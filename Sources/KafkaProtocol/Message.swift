@@ -67,17 +67,6 @@ extension Message {
     public static func isFlexible(_ version: Int16) -> Bool { version >= firstFlexibleVersion }
 }
 
-/// A tagged field of a newer version than this code knows: kept, and written again where it belongs.
-public struct UnknownTaggedField: Hashable, Sendable {
-    public let tag: UInt32
-    public let bytes: [UInt8]
-
-    public init(tag: UInt32, bytes: [UInt8]) {
-        self.tag = tag
-        self.bytes = bytes
-    }
-}
-
 /// The value of a `records` field: bytes that no message copies.
 public enum RecordBytes: Hashable, Sendable {
     /// Bytes that lie elsewhere. After reading, `position` is where they begin in the bytes that were read.

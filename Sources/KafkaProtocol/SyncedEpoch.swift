@@ -6,13 +6,9 @@ public enum SyncedEpoch {
 
     /// The field for an epoch.
     public static func field(_ epoch: Int64) -> UnknownTaggedField {
-        UnknownTaggedField(
-            tag: tag, bytes: (0..<8).reversed().map { UInt8(truncatingIfNeeded: epoch >> ($0 * 8)) })
+        UnknownTaggedField(tag: tag, number: epoch)
     }
 
     /// Nil if the request has no such field, as from other brokers than dmq's.
-    public static func epoch(_ fields: [UnknownTaggedField]) -> Int64? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes, bytes.count == 8 else { return nil }
-        return Int64(bitPattern: bytes.reduce(0) { $0 << 8 | UInt64($1) })
-    }
+    public static func epoch(_ fields: [UnknownTaggedField]) -> Int64? { fields.number(tag: tag) }
 }

@@ -45,7 +45,9 @@ extension LaneCore {
 enum MetadataOffsetField {
     private static let tag: UInt32 = 10_000
 
-    static func make(_ offset: Offset) -> UnknownTaggedField { TaggedOffset.make(tag, offset) }
+    static func make(_ offset: Offset) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: offset.rawValue)
+    }
 
-    static func read(_ fields: [UnknownTaggedField]) -> Offset? { TaggedOffset.read(tag, fields) }
+    static func read(_ fields: [UnknownTaggedField]) -> Offset? { fields.number(tag: tag).map { Offset($0) } }
 }

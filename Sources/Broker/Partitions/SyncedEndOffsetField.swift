@@ -7,10 +7,12 @@ internal import RecordFormat
 enum SyncedEndOffsetField {
     private static let tag: UInt32 = 10_000
 
-    static func make(_ offset: Offset) -> UnknownTaggedField { TaggedOffset.make(tag, offset) }
+    static func make(_ offset: Offset) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: offset.rawValue)
+    }
 
     static func read(_ fields: [UnknownTaggedField]) -> Offset? {
-        fields.isEmpty ? nil : TaggedOffset.read(tag, fields)
+        fields.number(tag: tag).map { Offset($0) }
     }
 }
 
@@ -20,24 +22,10 @@ enum FetchNumberField {
     private static let tag: UInt32 = 10_001
 
     static func make(_ number: UInt64) -> UnknownTaggedField {
-        TaggedOffset.make(tag, Offset(Int64(bitPattern: number)))
+        UnknownTaggedField(tag: tag, number: Int64(bitPattern: number))
     }
 
     static func read(_ fields: [UnknownTaggedField]) -> UInt64? {
-        fields.isEmpty ? nil : TaggedOffset.read(tag, fields).map { UInt64(bitPattern: $0.rawValue) }
-    }
-}
-
-/// An offset in a tagged field: eight bytes, big endian.
-enum TaggedOffset {
-    static func make(_ tag: UInt32, _ offset: Offset) -> UnknownTaggedField {
-        let value = UInt64(bitPattern: offset.rawValue)
-        return UnknownTaggedField(
-            tag: tag, bytes: (0..<8).map { UInt8(truncatingIfNeeded: value >> (56 - 8 * UInt64($0))) })
-    }
-
-    static func read(_ tag: UInt32, _ fields: [UnknownTaggedField]) -> Offset? {
-        guard let field = fields.first(where: { $0.tag == tag }), field.bytes.count == 8 else { return nil }
-        return Offset(Int64(bitPattern: field.bytes.reduce(0) { $0 << 8 | UInt64($1) }))
+        fields.number(tag: tag).map { UInt64(bitPattern: $0) }
     }
 }
