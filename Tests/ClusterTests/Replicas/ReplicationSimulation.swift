@@ -109,7 +109,13 @@ final class ReplicationSimulation {
         calmDown()
         run(until: clock.monotonicNanoseconds() + calmMilliseconds * Self.millisecond)
         isStopped = true
-        run(until: clock.monotonicNanoseconds() + 300 * Self.millisecond)
+        // Followers on slow disks may have much to catch up with: the run goes on while any log grows.
+        var before: [[Offset?]]
+        repeat {
+            before = logEndOffsets
+            note("the logs end at \(before.map { $0.map { $0?.rawValue ?? -1 } })")
+            run(until: clock.monotonicNanoseconds() + 300 * Self.millisecond)
+        } while logEndOffsets != before
         if checker.failure == nil {
             checker.checkEnd()
             let waiting = machines.reduce(0) { $0 + ($1.broker?.waitingProduceCount ?? 0) }
@@ -120,6 +126,11 @@ final class ReplicationSimulation {
     }
 
     private var isStopped = false
+
+    /// By partition and broker.
+    private var logEndOffsets: [[Offset?]] {
+        checkedPartitions.map { partition in machines.map { $0.broker?.logs[partition]?.logEndOffset } }
+    }
 
     private func every(_ interval: UInt64, _ body: @escaping () -> Void) {
         schedule(after: random.next() % (2 * interval) + 1) { [self] in
