@@ -52,7 +52,8 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
             do throws(ReplicaError) {
                 try read(item, left: left, isFirst: yield.byteCount == 0)
             } catch {
-                item.answer = FetchAnswer(ErrorMapping.code(error), "\(error)")
+                item.answer = FetchAnswer(ErrorMapping.code(error))
+                item.reason = "\(error)"
                 if case .log(_, .offsetOutOfRange(_, let start, _)) = error {
                     item.answer.logStartOffset = start
                 }

@@ -291,7 +291,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         for item in items {
             let error = item.answer.error
             if error != .none {
-                log(item.part, item.answer)
+                log(item)
                 metrics.noteErrors(context.ticket.kind, [error])
                 context.span?.noteErrors([error])
             }
@@ -363,7 +363,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         }
     }
 
-    private func log(_ part: FetchPart, _ answer: FetchAnswer) {
+    private func log(_ item: FetchItem) {
+        let (part, answer) = (item.part, item.answer)
         if context.isLeaderProbe(answer.error) { return }
         context.logRefusal(
             "fetch refused", ErrorMapping.fetchLogLevel(answer.error, isFollower: terms.replica != nil),
@@ -371,7 +372,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
                 LogField(
                     "partition",
                     part.topic.isEmpty ? "\(part.topicID)-\(part.partition)" : "\(part.topicPartition)"),
-                LogField("error", answer.error), LogField("reason", answer.reason ?? answer.error.message),
+                LogField("error", answer.error), LogField("reason", item.reason ?? answer.error.message),
             ])
     }
 }

@@ -55,7 +55,6 @@ struct FetchPart: Sendable {
 /// What there is to read of it.
 struct FetchAnswer: Sendable {
     var error = ErrorCode.none
-    var reason: String?
     var highWatermark = Offset(-1)
     var lastStableOffset = Offset(-1)
     var logStartOffset = Offset(-1)
@@ -80,13 +79,10 @@ struct FetchAnswer: Sendable {
     /// See `PartitionAssignment.topicNumber`.
     var topicNumber = 0
     /// Where the client's log and this one part ways.
-    var divergingEpoch: FetchResponse.EpochEndOffset?
+    var divergingEpoch: DivergingEpoch?
 
     @inline(__always)
-    init(_ error: ErrorCode, _ reason: String? = nil) {
-        self.error = error
-        self.reason = reason
-    }
+    init(_ error: ErrorCode) { self.error = error }
 
     /// Replaces the answer in place: a new one would be copied several times on its way here.
     @inline(__always)
@@ -109,8 +105,7 @@ struct FetchAnswer: Sendable {
     /// The reader has records that this log does not have.
     init(_ diverging: DivergingEpoch, _ log: PartitionLog) {
         self.init(log)
-        divergingEpoch = FetchResponse.EpochEndOffset(
-            epoch: diverging.epoch.rawValue, endOffset: diverging.endOffset)
+        divergingEpoch = diverging
     }
 
     mutating func dropRecords() {
@@ -134,15 +129,18 @@ struct FetchAnswer: Sendable {
         partition.logStartOffset = logStartOffset
         partition.abortedTransactions = abortedTransactions
         partition.preferredReadReplica = preferredReplica ?? -1
-        partition.divergingEpoch = divergingEpoch
+        if let divergingEpoch {
+            partition.divergingEpoch = FetchResponse.EpochEndOffset(
+                epoch: divergingEpoch.epoch.rawValue, endOffset: divergingEpoch.endOffset)
+        }
     }
 }
 
 /// A partition of one fetch: what is wanted, and what was found. An object, because copies of its many
 /// fields cost more than all else that is done for a small fetch.
 final class FetchItem: @unchecked Sendable {
-    // @unchecked: `answer` is the lane's that reads the partition until that has finished, then the
-    // connection's; `isWatched` is always the former's.
+    // @unchecked: `answer` and `reason` are the lane's that reads the partition until that has finished, then
+    // the connection's; `isWatched` is always the former's.
 
     let part: FetchPart
     /// Nil without a session.
@@ -150,6 +148,8 @@ final class FetchItem: @unchecked Sendable {
     /// Refused before any lane was asked.
     let isRefused: Bool
     var answer: FetchAnswer
+    /// For the log, if the answer is an error. Not in the answer, which is copied.
+    var reason: String?
     /// The partition tells the group when it has more.
     var isWatched = false
 
