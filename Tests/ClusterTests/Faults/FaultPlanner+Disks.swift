@@ -1,4 +1,5 @@
 import Base
+import ClusterMetadata
 import SimulationKit
 import SystemIO
 
@@ -40,6 +41,8 @@ extension FaultPlanner {
     func mayCrash(_ server: SimulatedServer) -> Bool { !hasBadDisk || hasCopies(1, without: server) }
 
     private func mayLoseDisk(_ server: SimulatedServer) -> Bool {
+        // Until the operator has turned them on, a partition depends on the disk that was in sync last.
+        guard simulation.metadata.tracksEligibleLeaders else { return false }
         if server.id <= 3, !simulation.isQuorumWhole || !simulation.mayLoseVoters { return false }
         return !hasBadDisk && !servers.contains(where: \.disk.hasFaults) && hasCopies(2, without: server)
     }
