@@ -215,6 +215,10 @@ final class ClusterSimulation {
 
     func start(_ server: SimulatedServer) {
         if server.node != nil { return }
+        // The power may have gone while the last process started or ended.
+        if server.disk.hasLostPower {
+            trace.note("b\(server.id) had no power: \(server.disk.crash(&random))")
+        }
         server.hasPower = true
         do {
             let node = try SimulatedNode(server, self)
