@@ -5,6 +5,7 @@ import Replication
 /// A running broker, as `ReplicaChecker` looks at it.
 protocol CheckedBroker: AnyObject {
     var id: Int32 { get }
+    var hasFailedDirectory: Bool { get }
     /// Nil where the broker has no replica.
     func log(of partition: TopicPartition) -> PartitionLog?
     /// Nil where the broker does not lead.

@@ -160,7 +160,12 @@ final class ReplicaChecker {
 
     private func look(at broker: any CheckedBroker, _ index: Int, _ mirror: inout Mirror) throws {
         guard let log = broker.log(of: partitions[index]) else {
-            mirror = Mirror()
+            if broker.hasFailedDirectory {
+                // The log could not be opened: it is as the last process left it.
+                mirror.isOffline = true
+            } else {
+                mirror = Mirror()
+            }
             return
         }
         mirror.isOffline = log.directory.failure != nil

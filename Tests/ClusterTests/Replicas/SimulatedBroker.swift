@@ -73,6 +73,8 @@ final class SimulatedBroker: CheckedBroker {
         replicas.settings.proposalBackoff = .milliseconds(20)
     }
 
+    var hasFailedDirectory: Bool { store.onlineDirectories.isEmpty }
+
     func log(of partition: TopicPartition) -> PartitionLog? { logs[partition] }
 
     func leader(of partition: TopicPartition) -> LeaderReplica? {
