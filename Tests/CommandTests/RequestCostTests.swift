@@ -17,7 +17,7 @@ struct RequestCostTests {
 
         private static let limits = [
             Limit(request: "produce", allocations: 6.5, references: 270),
-            Limit(request: "fetch", allocations: 12.5, references: 370),
+            Limit(request: "fetch", allocations: 12.5, references: 345),
         ]
 
         @Test("a server in its steady state allocates little, and counts few references")
