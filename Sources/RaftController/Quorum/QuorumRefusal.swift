@@ -1,7 +1,7 @@
 internal import KafkaProtocol
 internal import RaftConsensus
 
-/// Why records were not taken. Nothing has changed then, or nobody knows: see `unavailable`.
+/// Why an append to the metadata log failed. The log is unchanged, except perhaps after `unavailable`.
 enum QuorumRefusal: Error, CustomStringConvertible {
     case raft(RaftRefusal)
     case tooLarge(byteCount: Int, limit: Int)
