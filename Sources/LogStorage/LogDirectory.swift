@@ -144,12 +144,10 @@ public final class LogDirectory: @unchecked Sendable {
     }
 
     /// What a failed write, sync or change of names means: a full disk refuses appends, want of descriptors
-    /// or mappings refuses what was asked for and nothing else, anything else is final. Also final is a sync
-    /// for which there was no room: nobody knows then what is on the disk.
+    /// or mappings refuses what was asked for and nothing else, anything else is final.
     func writeFailed(_ error: IOError) -> LogError {
         if error.meansNoHandle { return noteDescriptorsWanting(error) }
-        let isSync = error.operation == .sync || error.operation == .syncDirectory
-        guard error.errno.meansNoSpace, !isSync else { return fail(error) }
+        guard error.meansNoRoom else { return fail(error) }
         noteFull()
         return .noSpace(path: path)
     }

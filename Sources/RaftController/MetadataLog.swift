@@ -218,8 +218,7 @@ public final class MetadataLog {
     /// What it means that a snapshot could not be written.
     func snapshotFailed(_ error: IOError) -> LogError {
         // Nothing that is needed was lost for want of room.
-        let isSync = error.operation == .sync || error.operation == .syncDirectory
-        if error.errno.meansNoSpace, !isSync { return .noSpace(path: log.directory.path) }
+        if error.meansNoRoom { return .noSpace(path: log.directory.path) }
         if error.meansNoHandle { return .tooManyOpenFiles(path: log.directory.path) }
         return log.directory.fail(error)
     }

@@ -26,6 +26,10 @@ public struct IOError: Error, Hashable, Sendable, CustomStringConvertible {
         errno == .tooManyOpenFiles || errno == .systemFileLimit || lacksMapping
     }
 
+    /// The disk is full, and nothing that was written before is lost. A sync for which there was no room does
+    /// not count: nobody knows then what is on the disk.
+    public var meansNoRoom: Bool { errno.meansNoSpace && operation != .sync && operation != .syncDirectory }
+
     /// Mappings are counted, too: vm.max_map_count.
     public var lacksMapping: Bool { operation == .map && errno == .noMemory }
 

@@ -24,8 +24,8 @@ public enum BrokerEpochFile {
         do throws(StateFileError) {
             try AtomicFile.replace(path, with: bytes, fileSystem)
         } catch {
-            guard case .io(let cause) = error, cause.operation != .sync, cause.operation != .syncDirectory,
-                cause.errno.meansNoSpace, let file = try? fileSystem.open(path, .readWrite)
+            guard case .io(let cause) = error, cause.meansNoRoom,
+                let file = try? fileSystem.open(path, .readWrite)
             else { throw error }
             try overwrite(file, with: bytes)
         }
