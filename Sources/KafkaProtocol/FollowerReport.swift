@@ -36,8 +36,6 @@ public struct FollowerReport: Sendable, Hashable {
     public static let replicaID: Int32 = -2
 
     private static let tag: UInt32 = 10_000
-    private static let headByteCount = 20
-    private static let followerByteCount = 20
 
     public init(
         logStartOffset: Offset, logEndOffset: Offset, neededInSyncReplicas: Int32, followers: [Follower]
@@ -50,41 +48,37 @@ public struct FollowerReport: Sendable, Hashable {
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
     public init?(_ fields: [UnknownTaggedField]) {
-        guard let bytes = fields.first(where: { $0.tag == Self.tag })?.bytes,
-            bytes.count >= Self.headByteCount,
-            (bytes.count - Self.headByteCount).isMultiple(of: Self.followerByteCount)
-        else { return nil }
-        func number(_ position: Int, _ byteCount: Int) -> UInt64 {
-            bytes[position..<(position + byteCount)].reduce(0) { $0 << 8 | UInt64($1) }
-        }
-        func int64(_ position: Int) -> Int64 { Int64(bitPattern: number(position, 8)) }
-        logStartOffset = Offset(int64(0))
-        logEndOffset = Offset(int64(8))
-        neededInSyncReplicas = Int32(truncatingIfNeeded: number(16, 4))
-        followers = stride(from: Self.headByteCount, to: bytes.count, by: Self.followerByteCount).map {
-            Follower(
-                nodeID: Int32(truncatingIfNeeded: number($0, 4)), logEndOffset: Offset(int64($0 + 4)),
-                lagMilliseconds: int64($0 + 12))
+        guard let bytes = fields.first(where: { $0.tag == Self.tag })?.bytes else { return nil }
+        var reader = ByteReader(bytes.span.bytes)
+        do {
+            logStartOffset = Offset(try reader.read(Int64.self))
+            logEndOffset = Offset(try reader.read(Int64.self))
+            neededInSyncReplicas = try reader.read(Int32.self)
+            var followers: [Follower] = []
+            while !reader.isAtEnd {
+                followers.append(
+                    Follower(
+                        nodeID: try reader.read(Int32.self),
+                        logEndOffset: Offset(try reader.read(Int64.self)),
+                        lagMilliseconds: try reader.read(Int64.self)))
+            }
+            self.followers = followers
+        } catch {
+            return nil
         }
     }
 
     public var field: UnknownTaggedField {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(Self.headByteCount + followers.count * Self.followerByteCount)
-        func add(_ value: Int64, byteCount: Int = 8) {
-            for index in (0..<byteCount).reversed() {
-                bytes.append(UInt8(truncatingIfNeeded: value >> (8 * Int64(index))))
-            }
-        }
-        add(logStartOffset.rawValue)
-        add(logEndOffset.rawValue)
-        add(Int64(neededInSyncReplicas), byteCount: 4)
+        var writer = ByteWriter()
+        writer.write(logStartOffset.rawValue)
+        writer.write(logEndOffset.rawValue)
+        writer.write(neededInSyncReplicas)
         for follower in followers {
-            add(Int64(follower.nodeID), byteCount: 4)
-            add(follower.logEndOffset.rawValue)
-            add(follower.lagMilliseconds)
+            writer.write(follower.nodeID)
+            writer.write(follower.logEndOffset.rawValue)
+            writer.write(follower.lagMilliseconds)
         }
-        return UnknownTaggedField(tag: Self.tag, bytes: bytes)
+        return UnknownTaggedField(tag: Self.tag, bytes: writer.bytes)
     }
 
     /// Records that a follower lacks; nil if that is not known.

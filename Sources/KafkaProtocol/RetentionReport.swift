@@ -51,12 +51,8 @@ public struct RetentionReport: Sendable, Hashable {
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
     public init?(_ fields: [UnknownTaggedField]) {
-        guard let bytes = fields.first(where: { $0.tag == Self.tag })?.bytes,
-            bytes.count == Self.numberCount * 8
-        else { return nil }
-        let numbers = (0..<Self.numberCount).map { index in
-            Int64(
-                bitPattern: bytes[(index * 8)..<(index * 8 + 8)].reduce(0) { $0 << 8 | UInt64($1) })
+        guard let numbers = fields.numbers(tag: Self.tag), numbers.count == Self.numberCount else {
+            return nil
         }
         byteCount = numbers[0]
         next =
@@ -75,10 +71,6 @@ public struct RetentionReport: Sendable, Hashable {
             next?.byteCount ?? -1, next?.largestTimestamp.rawValue ?? -1, next?.time?.rawValue ?? -1,
             next?.remainingByteCount ?? -1,
         ]
-        return UnknownTaggedField(
-            tag: Self.tag,
-            bytes: numbers.flatMap { number in
-                (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
-            })
+        return UnknownTaggedField(tag: Self.tag, numbers: numbers)
     }
 }

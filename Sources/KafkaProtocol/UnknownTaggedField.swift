@@ -1,3 +1,5 @@
+internal import RecordFormat
+
 /// A tagged field of a newer version than this code knows: kept, and written again where it belongs.
 public struct UnknownTaggedField: Hashable, Sendable {
     public let tag: UInt32
@@ -10,7 +12,16 @@ public struct UnknownTaggedField: Hashable, Sendable {
 
     /// A field that holds one number: eight bytes, big endian.
     public init(tag: UInt32, number: Int64) {
-        self.init(tag: tag, bytes: (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) })
+        var writer = ByteWriter(capacity: 8)
+        writer.write(number)
+        self.init(tag: tag, bytes: writer.bytes)
+    }
+
+    /// A field that holds such numbers, one after the other.
+    public init(tag: UInt32, numbers: [Int64]) {
+        var writer = ByteWriter(capacity: 8 * numbers.count)
+        for number in numbers { writer.write(number) }
+        self.init(tag: tag, bytes: writer.bytes)
     }
 }
 
@@ -18,6 +29,16 @@ extension [UnknownTaggedField] {
     /// The number in the field with this tag; nil if there is none, or it has not eight bytes.
     public func number(tag: UInt32) -> Int64? {
         guard let bytes = first(where: { $0.tag == tag })?.bytes, bytes.count == 8 else { return nil }
-        return Int64(bitPattern: bytes.reduce(0) { $0 << 8 | UInt64($1) })
+        var reader = ByteReader(bytes.span.bytes)
+        return try? reader.read(Int64.self)
+    }
+
+    /// The whole numbers in the field with this tag; nil if there is no such field.
+    public func numbers(tag: UInt32) -> [Int64]? {
+        guard let bytes = first(where: { $0.tag == tag })?.bytes else { return nil }
+        var reader = ByteReader(bytes.span.bytes)
+        var numbers: [Int64] = []
+        while let number = try? reader.read(Int64.self) { numbers.append(number) }
+        return numbers
     }
 }
