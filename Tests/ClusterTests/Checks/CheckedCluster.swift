@@ -5,11 +5,15 @@ import Replication
 /// A running broker, as `ReplicaChecker` looks at it.
 protocol CheckedBroker: AnyObject {
     var id: Int32 { get }
-    var hasFailedDirectory: Bool { get }
+    var store: LogStore { get }
     /// Nil where the broker has no replica.
     func log(of partition: TopicPartition) -> PartitionLog?
     /// Nil where the broker does not lead.
     func leader(of partition: TopicPartition) -> LeaderReplica?
+}
+
+extension CheckedBroker {
+    var hasFailedDirectory: Bool { store.onlineDirectories.count < store.directories.count }
 }
 
 /// What the controller has decided about a partition.

@@ -21,7 +21,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     let process: LaneProcess
     private unowned let simulation: ClusterSimulation
     private let server: SimulatedServer
-    private let store: LogStore
+    let store: LogStore
     private let lanes: BrokerLanes
     private let queues: [SimulatedAppendQueue]
     private let controller: ControllerAccess
@@ -111,8 +111,6 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             _ = side.lane.submit { side.begin(socket) }
         }
     }
-
-    var hasFailedDirectory: Bool { store.onlineDirectories.count < store.directories.count }
 
     func setPace(_ pace: SimulatedAppendQueue.Pace) { for queue in queues { queue.pace = pace } }
 

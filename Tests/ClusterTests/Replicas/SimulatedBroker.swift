@@ -73,8 +73,6 @@ final class SimulatedBroker: CheckedBroker {
         replicas.settings.proposalBackoff = .milliseconds(20)
     }
 
-    var hasFailedDirectory: Bool { store.onlineDirectories.isEmpty }
-
     func log(of partition: TopicPartition) -> PartitionLog? { logs[partition] }
 
     func leader(of partition: TopicPartition) -> LeaderReplica? {
