@@ -35,6 +35,8 @@ public enum LogError: Error, Sendable {
     case producer(ProducerStateError)
     /// A follower was handed a batch that does not continue its log.
     case unexpectedOffset(found: Offset, expected: Offset)
+    /// A follower was handed a batch of an epoch that has not begun.
+    case unexpectedLeaderEpoch(found: LeaderEpoch, current: LeaderEpoch)
     /// The log holds bytes that are no valid batch where one must be.
     case corrupt(path: String, position: Int64, reason: String)
     /// A checkpoint, snapshot or index beside the log cannot be understood.
@@ -89,6 +91,8 @@ extension LogError: CustomStringConvertible {
         case .producer(let error): return "\(error)"
         case .unexpectedOffset(let found, let expected):
             return "a batch at offset \(found) cannot follow, \(expected) or later was expected"
+        case .unexpectedLeaderEpoch(let found, let current):
+            return "a batch of leader epoch \(found) in epoch \(current): the leader's log is damaged"
         case .corrupt(let path, let position, let reason):
             return "\(path) is damaged at byte \(position): \(reason); dmq-dump-log --verify shows the extent"
         case .stateFile(let error): return "\(error)"

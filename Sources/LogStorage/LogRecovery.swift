@@ -283,12 +283,12 @@ struct LogRecovery {
         scannedFrom = min(scannedFrom ?? .zero + Int64.max, start?.offset ?? segment.baseOffset)
         let buffer = IOBuffer(
             byteCount: Int(min(Int64(SegmentScanner.windowByteCount), max(fileByteCount, 4096))))
+        var nextOffset = start?.offset ?? segment.baseOffset
         var scanner = try SegmentScanner(
             file: file, from: start?.position ?? 0, segmentBaseOffset: segment.baseOffset,
-            expectedOffset: start?.offset ?? segment.baseOffset, buffer: buffer)
+            order: OffsetOrder(from: nextOffset, to: next), buffer: buffer)
         let indexInterval = opening.configuration.indexIntervalByteCount
         var hasGaps = false
-        var nextOffset = scanner.expectedOffset
         while true {
             switch try scanner.next() {
             case .batch(let header, _):

@@ -163,32 +163,27 @@ extension LogSegment {
     /// The offset after the last batch of a segment that was closed in order: from the last index entry on,
     /// headers are read.
     func endOffsetByIndex(buffer: IOBuffer) throws(LogError) -> Offset {
-        let from = try offsetIndex().lastEntry?.position ?? 0
-        let file: any File
-        do { file = try self.file() } catch { throw LogError(reading: error) }
-        var scanner = BatchScanner(file: file, from: from, to: byteCount, buffer: buffer)
-        var end = baseOffset
-        while let header = try scanner.next() {
-            guard header.baseOffset >= end else {
-                throw .corrupt(
-                    path: filePath, position: scanner.position,
-                    reason: "offset \(header.baseOffset) where \(end) or later is due")
-            }
-            end = header.nextOffset
-        }
-        return end
+        try end(before: nil, buffer: buffer).offset
     }
 
     /// Where the batches below `endOffset` end, by the headers from the last index entry on.
     func endPosition(before endOffset: Offset, buffer: IOBuffer) throws(LogError) -> Int64 {
+        try end(before: endOffset, buffer: buffer).position
+    }
+
+    private func end(before endOffset: Offset?, buffer: IOBuffer) throws(LogError) -> OffsetPosition {
         let from = try offsetIndex().lastEntry?.position ?? 0
         let file: any File
         do { file = try self.file() } catch { throw LogError(reading: error) }
         var scanner = BatchScanner(file: file, from: from, to: byteCount, buffer: buffer)
+        var order = OffsetOrder(from: baseOffset, to: endOffset)
         while let header = try scanner.next() {
-            if header.nextOffset >= endOffset { break }
+            if let fault = order.take(header, at: scanner.position - Int64(header.byteCount)) {
+                throw .corrupt(path: filePath, position: fault.position, reason: fault.reason)
+            }
+            if let endOffset, header.nextOffset >= endOffset { break }
         }
-        return scanner.position
+        return OffsetPosition(offset: order.expectedOffset, position: scanner.position)
     }
 
     /// The segment cannot be read from `position` on. Its bytes stay.

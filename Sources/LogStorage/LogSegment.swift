@@ -27,6 +27,8 @@ final class LogSegment {
     var damage: LogDamage?
     /// From where records are unreadable or missing up to the next segment, if recovery found so.
     var firstDamagedOffset: Offset?
+    /// Where the offsets of batches have to be checked before they are read, see `findFault`.
+    var uncheckedBytes: Range<Int64> = 0..<0
 
     var byteCountSinceIndexEntry = 0
     /// Of the batches seen; nil in a sealed segment until asked for.
@@ -383,6 +385,7 @@ final class LogSegment {
         try file.truncate(to: position)
         damage = nil
         firstDamagedOffset = nil
+        uncheckedBytes = uncheckedBytes.clamped(to: 0..<position)
         byteCount = position
         allocatedByteCount = position
         byteCountSinceIndexEntry = 0
@@ -409,7 +412,10 @@ final class LogSegment {
     /// Lets go of them unless somebody has read from the segment since this was called last: a log of
     /// thousands of segments holds those that are in use.
     func releaseUnused() {
-        if isSealed, !wasRead { releaseFiles() }
+        if isSealed, !wasRead {
+            releaseFiles()
+            distrustOffsets()
+        }
         wasRead = false
     }
 

@@ -112,11 +112,14 @@ extension PartitionLog {
     /// Appends record batches as the leader sent them, offsets and epochs included. Where they do not fit
     /// into one segment, they go into several, and a full disk may take only the first of them.
     ///
+    /// - Parameter leaderEpoch: of the leader, which has no batch of a later one.
     /// - Returns: the log end offset.
-    public func appendAsFollower(_ batches: BufferSlice, durably: Bool) throws(LogError) -> Offset {
+    public func appendAsFollower(
+        _ batches: BufferSlice, leaderEpoch: LeaderEpoch? = nil, durably: Bool
+    ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable()
-        let summary = try checkFromLeader(batches)
+        let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount {
             return try append(batches, summary, durably: durably)
         }
@@ -218,7 +221,9 @@ extension PartitionLog {
         return summary
     }
 
-    private func checkFromLeader(_ batches: BufferSlice) throws(LogError) -> AppendSummary {
+    private func checkFromLeader(
+        _ batches: BufferSlice, leaderEpoch: LeaderEpoch?
+    ) throws(LogError) -> AppendSummary {
         var summary = AppendSummary()
         var expected = logEndOffset
         var start = 0
@@ -228,6 +233,10 @@ extension PartitionLog {
             // Compaction on the leader may leave gaps, never steps back.
             guard header.baseOffset >= expected else {
                 throw .unexpectedOffset(found: header.baseOffset, expected: expected)
+            }
+            // The checksum does not cover the epoch. No leader would serve a log that has a later one.
+            if let leaderEpoch, header.partitionLeaderEpoch > leaderEpoch {
+                throw .unexpectedLeaderEpoch(found: header.partitionLeaderEpoch, current: leaderEpoch)
             }
             expected = header.nextOffset
             summary.note(header)

@@ -3,7 +3,7 @@ public import RecordFormat
 internal import SystemIO
 
 extension PartitionLog {
-    /// Finds the batches from `offset` on, without touching their bytes.
+    /// Finds the batches from `offset` on, without touching their records.
     ///
     /// The slice begins with the batch that holds `offset` (or, where compaction left a gap, the next one)
     /// and ends at a batch boundary, within one segment. It holds at most `maximumByteCount` bytes, but
@@ -51,7 +51,12 @@ extension PartitionLog {
                     index += 1
                     continue
                 }
-                return try slice(ofSegment: index, start, end: end, maximumByteCount: maximumByteCount)
+                return try slice(
+                    ofSegment: index, from: offset, start, end: end, maximumByteCount: maximumByteCount)
+            }
+            // A batch whose offset is too low looks as if it were not there.
+            if let fault = try fault(inSegment: index, from: offset, upTo: end) {
+                throw .corrupt(path: segment.filePath, position: fault.position, reason: fault.reason)
             }
             if let damage = segment.damage {
                 throw .corrupt(path: damage.path, position: damage.position, reason: damage.reason)
@@ -116,13 +121,24 @@ extension PartitionLog {
     }
 
     private func slice(
-        ofSegment index: Int, _ start: LocatedBatch, end: Int64, maximumByteCount: Int
+        ofSegment index: Int, from offset: Offset, _ start: LocatedBatch, end: Int64, maximumByteCount: Int
     ) throws(LogError) -> LogSlice {
         let segment = segments[index]
         segment.wasRead = true
         let (position, nextOffset) = try boundary(
             inSegment: index, from: start, notAbove: start.position + Int64(max(maximumByteCount, 0)),
             end: end)
+        if segment.uncheckedBytes.overlaps(start.position..<position),
+            let fault = try fault(inSegment: index, from: offset, upTo: position)
+        {
+            guard fault.position > start.position else {
+                throw .corrupt(path: segment.filePath, position: fault.position, reason: fault.reason)
+            }
+            // The batches before it are sound.
+            return try slice(
+                ofSegment: index, from: offset, start, end: fault.position, maximumByteCount: maximumByteCount
+            )
+        }
         readPositions.note(
             nextOffset, position: position, inSegment: segment.baseOffset, after: start.baseOffset)
         let file: any File
@@ -130,6 +146,18 @@ extension PartitionLog {
         return LogSlice(
             file: file, position: start.position, byteCount: Int(position - start.position),
             firstOffset: start.baseOffset, nextOffset: nextOffset)
+    }
+
+    /// The first damaged header that a read from `offset` up to the byte `limit` depends on.
+    private func fault(
+        inSegment index: Int, from offset: Offset, upTo limit: Int64
+    ) throws(LogError) -> OffsetOrder.Fault? {
+        let segment = segments[index]
+        let end: (position: Int64, offset: Offset) =
+            index == segments.count - 1
+            ? (commit.pendingPosition, writtenEndOffset)
+            : (segment.readableByteCount, segments[index + 1].baseOffset)
+        return try segment.findFault(from: offset, upTo: limit, end: end, buffer: lane.scanBuffer)
     }
 
     /// The last batch boundary at or below `target` (but behind the first batch), and the offset after it.

@@ -102,6 +102,7 @@ public final class PartitionLog {
         directory = place.directory
         logger = place.directory.logger.named("log")
         segments = contents.segments
+        for segment in contents.segments.all { segment.distrustOffsets() }
         producers = contents.producers
         leaderEpochs = contents.leaderEpochs
         snapshotOffset = contents.snapshotOffset

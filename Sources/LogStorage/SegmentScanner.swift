@@ -11,10 +11,8 @@ struct SegmentScanner {
     private let fileByteCount: Int64
     /// Where the batch that `next` looks at begins; where the scan stopped, when it did.
     private(set) var position: Int64
-    /// The smallest base offset that may come next.
-    private(set) var expectedOffset: Offset
-    /// Index entries hold offsets relative to the segment's base in 32 bits; a base offset is not covered by
-    /// the checksum, so a damaged one shows only here.
+    private var order: OffsetOrder
+    /// Index entries hold offsets relative to the segment's base in 32 bits.
     private let largestOffset: Offset
     private var windowStart: Int64
     private var windowByteCount = 0
@@ -22,14 +20,13 @@ struct SegmentScanner {
     static let windowByteCount = 1 << 20
 
     init(
-        file: any File, from position: Int64, segmentBaseOffset: Offset, expectedOffset: Offset,
-        buffer: IOBuffer
+        file: any File, from position: Int64, segmentBaseOffset: Offset, order: OffsetOrder, buffer: IOBuffer
     ) throws(IOError) {
         self.file = file
         largestOffset = segmentBaseOffset + Int64(Int32.max)
         self.buffer = buffer
         self.position = position
-        self.expectedOffset = expectedOffset
+        self.order = order
         windowStart = position
         fileByteCount = try file.byteCount()
     }
@@ -49,24 +46,27 @@ struct SegmentScanner {
         } catch {
             return try endsInZeros() ? .end(.zeros, reason: "zeros") : .end(.invalid, reason: "\(error)")
         }
-        if header.baseOffset < expectedOffset {
-            return .end(
-                .invalid, reason: "offset \(header.baseOffset) where \(expectedOffset) or later is due")
-        }
+        if let fault = order.take(header, at: position) { return .end(.invalid, reason: fault.reason) }
         guard Int64(header.byteCount) <= left else {
             return .end(.invalid, reason: "a batch of \(header.byteCount) bytes, of which \(left) are there")
         }
-        guard header.lastOffsetDelta >= 0, header.recordCount >= 0, header.baseOffset <= largestOffset else {
-            return .end(
-                .invalid,
-                reason: "offset \(header.baseOffset), last offset delta \(header.lastOffsetDelta), "
-                    + "\(header.recordCount) records")
+        guard header.recordCount >= 0, header.baseOffset <= largestOffset else {
+            return .end(.invalid, reason: "offset \(header.baseOffset), \(header.recordCount) records")
         }
         if let reason = try defect(of: header) { return .end(.invalid, reason: reason) }
         let start = position
         position += Int64(header.byteCount)
-        expectedOffset = header.nextOffset
+        if order.needsNextBatch, let fault = try overlapOfNextBatch(), fault.position == start {
+            position = start
+            return .end(.invalid, reason: fault.reason)
+        }
         return .batch(header, position: start)
+    }
+
+    private mutating func overlapOfNextBatch() throws(IOError) -> OffsetOrder.Fault? {
+        try fill(atLeast: min(fileByteCount - position, Int64(RecordBatchHeader.byteCount)))
+        guard let header = try? RecordBatchHeader(parsing: window) else { return nil }
+        return order.overlap(header, at: position)
     }
 
     private var window: RawSpan {

@@ -165,7 +165,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     private func append(_ records: BufferSlice, logStart: Offset) throws(LogError) {
         do {
-            _ = try log.appendAsFollower(records, durably: isSynced)
+            _ = try log.appendAsFollower(records, leaderEpoch: leaderEpoch, durably: isSynced)
         } catch {
             guard case .unexpectedOffset(let found, _) = error, found < log.logEndOffset,
                 max(log.logStartOffset, logStart) >= log.logEndOffset
@@ -173,7 +173,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             // The leader's log starts inside of a batch, because records were deleted. A log with nothing
             // behind that start begins with the whole batch; its start follows the leader's afterwards.
             try log.truncateFullyAndStart(at: found)
-            _ = try log.appendAsFollower(records, durably: isSynced)
+            _ = try log.appendAsFollower(records, leaderEpoch: leaderEpoch, durably: isSynced)
         }
     }
 

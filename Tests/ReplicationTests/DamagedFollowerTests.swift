@@ -45,6 +45,18 @@ struct DamagedFollowerTests {
         #expect(fetches.flatMap(\.partitions).map(\.fetchOffset) == [Offset(4)])
     }
 
+    @Test("a batch with a damaged leader epoch is not copied from the leader")
+    func damagedEpoch() throws {
+        let fixture = try ReplicaFixture()
+        let log = try follow(2, inSync: [1, 2], fixture)
+        let follower = try #require(fixture.manager.follower(of: ReplicaFixture.partition))
+        #expect(throws: LogError.self) {
+            try follower.append(TestBatches.batch(leaderEpoch: 257), highWatermark: .zero, logStart: .zero)
+        }
+        try follower.append(TestBatches.batch(leaderEpoch: 1), highWatermark: .zero, logStart: .zero)
+        #expect(log.logEndOffset == Offset(1) && log.latestLeaderEpoch == LeaderEpoch(1))
+    }
+
     @Test("records that a leader may count on are not cut off")
     func inSync() throws {
         let fixture = try restarted()

@@ -198,7 +198,7 @@ struct ReplicaFetcherTests {
     @Test("records that the leader does not have are cut off, epoch by epoch")
     func truncation() throws {
         let follower = try FollowerFixture()
-        let replica = try follower.follow()
+        let replica = try follower.follow(epoch: 5)
         for (offset, epoch) in [(0, 1), (3, 2), (6, 4)] as [(Int64, Int32)] {
             follower.answer(try follower.poll(), follower.records(3, at: offset, epoch: epoch))
         }

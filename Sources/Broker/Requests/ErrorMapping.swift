@@ -30,7 +30,7 @@ enum ErrorMapping {
         case .emptyAppend, .moreThanOneBatch, .controlBatchFromClient: .invalidRecord
         case .timestampOutOfRange: .invalidTimestamp
         case .producer(let error): code(error)
-        case .unexpectedOffset: .unknownServerError
+        case .unexpectedOffset, .unexpectedLeaderEpoch: .unknownServerError
         case .corrupt: .corruptMessage
         case .closed: .notLeaderOrFollower
         }
@@ -62,7 +62,7 @@ enum ErrorMapping {
     /// The level of a refused fetch in the log. Brokers learn of new leaders and topics at different moments,
     /// so followers ask too early or too late, for many partitions at once.
     static func fetchLogLevel(_ code: ErrorCode, isFollower: Bool) -> LogLevel {
-        if isBrokersFault(code) { return .error }
+        if isBrokersFault(code) || code == .corruptMessage { return .error }
         let followsMetadata: [ErrorCode] = [
             .notLeaderOrFollower, .unknownLeaderEpoch, .fencedLeaderEpoch, .unknownTopicID,
             .unknownTopicOrPartition,

@@ -17,14 +17,16 @@ struct BatchReader: ~Copyable {
     private var windowStart: Int64 = 0
     private var windowByteCount = 0
     private var batchRange = 0..<0
+    private var order: OffsetOrder
 
     /// - Parameter bufferByteCount: how much is read at once (`log.cleaner.io.buffer.size`).
     init(
-        _ path: String, byteCount: Int64, bufferByteCount: Int, gate: CleaningGate,
+        _ path: String, _ source: CleanerSource, bufferByteCount: Int, gate: CleaningGate,
         _ fileSystem: any FileSystem
     ) throws(CleaningError) {
         self.path = path
-        self.byteCount = byteCount
+        byteCount = source.byteCount
+        order = OffsetOrder(from: source.baseOffset, to: source.nextBaseOffset)
         self.gate = gate
         do {
             file = try fileSystem.open(path, .read)
@@ -57,6 +59,10 @@ struct BatchReader: ~Copyable {
             try RecordBatch.validate(buffer.bytes(start..<end), header: header)
         } catch {
             throw corrupt(error)
+        }
+        // With a wrong offset an old record would supersede newer ones.
+        if let fault = order.take(header, at: position) {
+            throw .log(.corrupt(path: path, position: fault.position, reason: fault.reason))
         }
         batchRange = start..<start + header.byteCount
         batchPosition = position

@@ -130,8 +130,8 @@ public final class CleaningRound {
 
     private func reader(_ source: CleanerSource) throws(CleaningError) -> BatchReader {
         try BatchReader(
-            plan.filePath(.log, source.baseOffset), byteCount: source.byteCount,
-            bufferByteCount: configuration.bufferByteCount, gate: gate, plan.directory.fileSystem)
+            plan.filePath(.log, source.baseOffset), source, bufferByteCount: configuration.bufferByteCount,
+            gate: gate, plan.directory.fileSystem)
     }
 
     private func indexByteCount(_ source: CleanerSource) -> Int64 {

@@ -1,0 +1,44 @@
+internal import RecordFormat
+internal import SystemIO
+
+// Records go to readers by sendfile, and readers check their checksums. No reader can tell a damaged base
+// offset from a gap that compaction has left: a consumer would skip records, and a follower would copy the
+// damage. So the headers of batches that come from the disk are read before the batches are sent.
+extension LogSegment {
+    /// From now on the present batches may come from the disk rather than from the memory that they were
+    /// written to.
+    func distrustOffsets() { uncheckedBytes = 0..<byteCount }
+
+    /// Looks for a damaged header from the batch before the one that holds `offset` up to `limit`.
+    ///
+    /// - Parameters:
+    ///   - limit: a batch boundary.
+    ///   - end: of the written bytes of the segment, and of their offsets.
+    /// - Returns: the first fault before `limit`.
+    func findFault(
+        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), buffer: IOBuffer
+    ) throws(LogError) -> OffsetOrder.Fault? {
+        let start = try offsetIndex().floor(offset: offset - 1)?.position ?? 0
+        let limit = min(limit, uncheckedBytes.upperBound)
+        let file: any File
+        do { file = try self.file() } catch { throw LogError(reading: error) }
+        var scanner = BatchScanner(file: file, from: start, to: end.position, buffer: buffer)
+        var order = OffsetOrder(from: baseOffset, to: end.offset)
+        while scanner.position < limit || (scanner.position == limit && order.needsNextBatch) {
+            let position = scanner.position
+            let fault: OffsetOrder.Fault?
+            do {
+                guard let header = try scanner.next() else { break }
+                fault = order.take(header, at: position)
+            } catch {
+                guard case .corrupt(_, _, let reason) = error else { throw error }
+                fault = OffsetOrder.Fault(position: position, reason: reason)
+            }
+            if let fault { return fault.position < limit ? fault : nil }
+        }
+        if start <= uncheckedBytes.lowerBound, limit > uncheckedBytes.lowerBound {
+            uncheckedBytes = limit..<uncheckedBytes.upperBound
+        }
+        return nil
+    }
+}
