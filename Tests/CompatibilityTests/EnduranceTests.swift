@@ -73,7 +73,7 @@ struct EnduranceTests {
     func replicas() throws { try run("replicas.py", []) }
 
     @Test(
-        "a damaged follower is repaired, and after a crash of all replicas one damaged disk loses no record")
+        "damaged replicas are repaired, and after a crash of all replicas one damaged disk loses no record")
     func outage() throws { try run("outage.py", []) }
 
     @Test("metrics are those of the documentation, dashboards and alerts, and lags what consumers then read")

@@ -1,4 +1,4 @@
-"""One disk loses synced records: of a follower, then after a crash of all.
+"""One disk loses synced records: of a follower, after a crash of all, and of a leader.
 
 outage.py --program DMQ --directory D
 """
@@ -8,7 +8,7 @@ import os
 import signal
 from pathlib import Path
 
-from confluent_kafka import admin
+from confluent_kafka import ElectionType, admin
 
 from brokers import Cluster, wait_for
 from kill import PATIENCE_SECONDS
@@ -63,6 +63,35 @@ def check_repair(cluster, directory):
     assert log.read_bytes().startswith(whole), "the follower is in sync with a damaged log"
 
 
+def check_damaged_offset(cluster, directory, client, values):
+    """A leader does not send a batch whose base offset is damaged, and is repaired as the manual says."""
+    first = cluster.brokers[0]
+    wait_for("all replicas", lambda: len(partition(cluster)["isr"]) == 3)
+    assert first.stop() == 0
+    log = Path(directory, "1", f"{TOPIC}-0", f"{0:020}.log")
+    whole = log.read_bytes()
+    damaged = bytearray(whole)
+    second_batch = 12 + int.from_bytes(whole[8:12], "big")
+    damaged[second_batch + 5] ^= 1
+    log.write_bytes(damaged)
+    first.start()
+    wait_for("all replicas", lambda: online_count(first) == 3 and len(partition(cluster)["isr"]) == 3)
+    client.elect_leaders(ElectionType.PREFERRED).result()
+    wait_for("broker 1 to lead", lambda: partition(cluster)["leader"] == 1)
+
+    reader = Reader(cluster, "any")
+    assert reader.take(1) == values[:1]
+    message = wait_for("an error", lambda: reader.consumer.poll(0.2))
+    assert message.error() is not None, f"a consumer gets offset {message.offset()} after 0"
+    reader.consumer.close()
+
+    assert first.stop() == 0
+    log.with_suffix(".index").unlink()
+    first.start()
+    wait_for("the repair", lambda: log.read_bytes().startswith(whole))
+    check_records(cluster, values)
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--program", required=True)
@@ -91,6 +120,11 @@ def main():
     crash(cluster)
     start_without_second(cluster, 1)
     check_records(cluster, [b"first"] + 2 * VALUES)
+
+    cluster.brokers[1].start()
+    # Recovery reads the last batches of a log, which are not to be the damaged ones.
+    produce(cluster, VALUES)
+    check_damaged_offset(cluster, options.directory, client, [b"first"] + 3 * VALUES)
 
 
 if __name__ == "__main__":
