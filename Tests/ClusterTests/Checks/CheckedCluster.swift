@@ -8,12 +8,18 @@ protocol CheckedBroker: AnyObject {
     var store: LogStore { get }
     /// Nil where the broker has no replica.
     func log(of partition: TopicPartition) -> PartitionLog?
-    /// Nil where the broker does not lead.
-    func leader(of partition: TopicPartition) -> LeaderReplica?
+    /// Of the lane that owns the partition.
+    func replicas(with partition: TopicPartition) -> ReplicaManager
 }
 
 extension CheckedBroker {
     var hasFailedDirectory: Bool { store.onlineDirectories.count < store.directories.count }
+
+    /// Nil where the broker does not lead.
+    func leader(of partition: TopicPartition) -> LeaderReplica? {
+        let replicas = replicas(with: partition)
+        return replicas.role(of: partition) == .leader ? try? replicas.leader(of: partition) : nil
+    }
 }
 
 /// What the controller has decided about a partition.

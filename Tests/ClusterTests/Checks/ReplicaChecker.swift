@@ -159,8 +159,9 @@ final class ReplicaChecker {
     }
 
     private func look(at broker: any CheckedBroker, _ index: Int, _ mirror: inout Mirror) throws {
-        guard let log = broker.log(of: partitions[index]) else {
-            if broker.hasFailedDirectory {
+        let partition = partitions[index]
+        guard let log = broker.log(of: partition) else {
+            if broker.hasFailedDirectory || broker.replicas(with: partition).role(of: partition) == .offline {
                 // The log could not be opened: it is as the last process left it.
                 mirror.isOffline = true
             } else {

@@ -120,9 +120,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         lanes.owner(of: partition).core.logs[partition]
     }
 
-    func leader(of partition: TopicPartition) -> LeaderReplica? {
-        let replicas = lanes.owner(of: partition).core.replicas
-        return replicas.role(of: partition) == .leader ? try? replicas.leader(of: partition) : nil
+    func replicas(with partition: TopicPartition) -> ReplicaManager {
+        lanes.owner(of: partition).core.replicas
     }
 
     var leaders: [LeaderReplica] { lanes.all.flatMap(\.core.replicas.leaders) }

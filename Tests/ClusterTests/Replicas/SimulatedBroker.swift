@@ -75,9 +75,7 @@ final class SimulatedBroker: CheckedBroker {
 
     func log(of partition: TopicPartition) -> PartitionLog? { logs[partition] }
 
-    func leader(of partition: TopicPartition) -> LeaderReplica? {
-        replicas.role(of: partition) == .leader ? try? replicas.leader(of: partition) : nil
-    }
+    func replicas(with partition: TopicPartition) -> ReplicaManager { replicas }
 
     /// The process is gone.
     func end() {
