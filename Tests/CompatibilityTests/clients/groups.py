@@ -28,7 +28,7 @@ from confluent_kafka import admin
 
 import access
 from brokers import Cluster
-from kill import NO_RECOVERY, PATIENCE_SECONDS
+from kill import NO_RECOVERY, PATIENCE_SECONDS, delivered_offset
 
 TOPIC, GROUP, PARTITIONS = "numbers", "readers", 6
 SESSION_MS, HEARTBEAT_MS = 6000, 500
@@ -241,7 +241,7 @@ class Load(threading.Thread):
 
     def told(self, error, message):
         if error is None:
-            self.acknowledged[message.partition()].add(message.offset())
+            self.acknowledged[message.partition()].add(delivered_offset(message, int(message.value()) // PARTITIONS))
 
     def run(self):
         number = 0

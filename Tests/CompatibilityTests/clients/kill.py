@@ -119,7 +119,13 @@ class Load(threading.Thread):
         if error:
             self.failed.append((number, error))
         else:
-            self.acknowledged[number] = (message.partition(), message.offset())
+            self.acknowledged[number] = (message.partition(), delivered_offset(message))
+
+
+def delivered_offset(message, otherwise=None):
+    """librdkafka names no offset if it infers the delivery of a batch from the acknowledgement of a later one."""
+    offset = message.offset()
+    return otherwise if offset is None or offset < 0 else offset
 
 
 def read_all(bootstrap, topic):
@@ -159,8 +165,7 @@ def check(load, found, exactly_once):
             assert records == sorted(records), f"partition {partition} is out of order"
             for number, offset in records:
                 place = load.acknowledged[number]
-                # After a retry that the broker recognised, the client may not know the offset.
-                assert place[0] == partition and place[1] in (offset, -1), (number, offset, place)
+                assert place[0] == partition and place[1] in (offset, None), (number, offset, place)
     return len(numbers), doubled
 
 

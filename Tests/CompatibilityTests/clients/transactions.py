@@ -33,7 +33,7 @@ from confluent_kafka import admin
 
 import access
 from brokers import Cluster
-from kill import NO_RECOVERY, PATIENCE_SECONDS
+from kill import NO_RECOVERY, PATIENCE_SECONDS, delivered_offset
 
 OUTPUT, OUTPUT_PARTITIONS = "output", 3
 TIMEOUT_MS = 8000
@@ -398,7 +398,8 @@ class Load(threading.Thread):
 
     def told(self, error, message):
         if error is None:
-            self.acknowledged.add((message.topic(), message.partition(), message.offset()))
+            offset = delivered_offset(message, int(message.value()))
+            self.acknowledged.add((message.topic(), message.partition(), offset))
 
     def run(self):
         number = 0
