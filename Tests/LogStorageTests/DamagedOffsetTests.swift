@@ -83,7 +83,7 @@ struct DamagedOffsetTests {
         for byteCount in [1, 500, 1 << 20] {
             for start in Set([0, max(place - 1, 0), place]).sorted() {
                 let end = try #require(try consume(log, from: start, byteCount: byteCount))
-                // The batch at an entry of the index has no known predecessor, and may be taken for the cause.
+                // The batch at an index entry has no known predecessor, and may be taken for the cause.
                 #expect(end == place || end == place - 1)
             }
         }
