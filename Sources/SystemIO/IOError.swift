@@ -27,7 +27,7 @@ public struct IOError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     /// The disk is full, and nothing that was written before is lost. A sync for which there was no room does
-    /// not count: nobody knows then what is on the disk.
+    /// not count: after a failed fsync, written pages may never reach the disk.
     public var meansNoRoom: Bool { errno.meansNoSpace && operation != .sync && operation != .syncDirectory }
 
     /// Mappings are counted, too: vm.max_map_count.
