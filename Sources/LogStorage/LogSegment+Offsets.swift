@@ -20,9 +20,7 @@ extension LogSegment {
     ) throws(LogError) -> OffsetOrder.Fault? {
         let start = try offsetIndex().floor(offset: offset - 1)?.position ?? 0
         let limit = min(limit, uncheckedBytes.upperBound)
-        let file: any File
-        do { file = try self.file() } catch { throw LogError(reading: error) }
-        var scanner = BatchScanner(file: file, from: start, to: end.position, buffer: buffer)
+        var scanner = try scanner(from: start, to: end.position, buffer: buffer)
         var order = OffsetOrder(from: baseOffset, to: end.offset)
         while scanner.position < limit || (scanner.position == limit && order.needsNextBatch) {
             let position = scanner.position

@@ -173,13 +173,11 @@ extension LogSegment {
 
     private func end(before endOffset: Offset?, buffer: IOBuffer) throws(LogError) -> OffsetPosition {
         let from = try offsetIndex().lastEntry?.position ?? 0
-        let file: any File
-        do { file = try self.file() } catch { throw LogError(reading: error) }
-        var scanner = BatchScanner(file: file, from: from, to: byteCount, buffer: buffer)
+        var scanner = try scanner(from: from, to: byteCount, buffer: buffer)
         var order = OffsetOrder(from: baseOffset, to: endOffset)
         while let header = try scanner.next() {
             if let fault = order.take(header, at: scanner.position - Int64(header.byteCount)) {
-                throw .corrupt(path: filePath, position: fault.position, reason: fault.reason)
+                throw fault.error(path: filePath)
             }
             if let endOffset, header.nextOffset >= endOffset { break }
         }

@@ -113,6 +113,16 @@ final class LogSegment {
         return file
     }
 
+    /// `file()`, with the error that readers of the log get.
+    func fileForReading() throws(LogError) -> any File {
+        do { return try file() } catch { throw LogError(reading: error) }
+    }
+
+    /// Walks the headers of the batches between two positions.
+    func scanner(from start: Int64, to end: Int64, buffer: IOBuffer) throws(LogError) -> BatchScanner {
+        BatchScanner(file: try fileForReading(), from: start, to: end, buffer: buffer)
+    }
+
     func offsetIndex() throws(LogError) -> OffsetIndex {
         if let openedOffsetIndex { return openedOffsetIndex }
         try openSealedIndexes()

@@ -10,6 +10,8 @@ struct OffsetOrder {
     struct Fault {
         let position: Int64
         let reason: String
+
+        func error(path: String) -> LogError { .corrupt(path: path, position: position, reason: reason) }
     }
 
     /// The smallest base offset that may come next.

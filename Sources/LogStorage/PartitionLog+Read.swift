@@ -19,18 +19,26 @@ extension PartitionLog {
         guard offset >= logStartOffset, offset <= logEndOffset else {
             throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
-        let upperBound: Offset
-        switch limit {
-        case .logEnd: upperBound = writtenEndOffset
-        case .highWatermark: upperBound = min(highWatermark, writtenEndOffset)
-        case .lastStableOffset: upperBound = min(lastStableOffset, writtenEndOffset)
-        }
+        let upperBound = upperBound(limit)
         let slice = try slice(
             from: offset, to: min(upperBound, cutTarget ?? upperBound), maximumByteCount: maximumByteCount,
             passesEmptyBatch: limit != .logEnd)
         return LogReadResult(
             slice: slice, logStartOffset: logStartOffset, highWatermark: highWatermark,
             lastStableOffset: lastStableOffset, logEndOffset: logEndOffset)
+    }
+
+    private func upperBound(_ limit: ReadLimit) -> Offset {
+        switch limit {
+        case .logEnd: writtenEndOffset
+        case .highWatermark: min(highWatermark, writtenEndOffset)
+        case .lastStableOffset: min(lastStableOffset, writtenEndOffset)
+        }
+    }
+
+    /// Where the bytes of a segment end that are written and not known to be damaged.
+    func writtenEnd(of segment: LogSegment) -> Int64 {
+        segment === segments.active ? commit.pendingPosition : segment.readableByteCount
     }
 
     /// - Parameter passesEmptyBatch: whether the batch without records with which compaction lets a segment
@@ -56,7 +64,7 @@ extension PartitionLog {
             }
             // A batch whose offset is too low looks as if it were not there.
             if let fault = try fault(inSegment: index, from: offset, upTo: end) {
-                throw .corrupt(path: segment.filePath, position: fault.position, reason: fault.reason)
+                throw fault.error(path: segment.filePath)
             }
             if let damage = segment.damage {
                 throw .corrupt(path: damage.path, position: damage.position, reason: damage.reason)
@@ -71,7 +79,7 @@ extension PartitionLog {
     private func endPosition(inSegment index: Int, upperBound: Offset) throws(LogError) -> Int64 {
         let segment = segments[index]
         let isActive = index == segments.count - 1
-        let writtenEnd = isActive ? commit.pendingPosition : segment.readableByteCount
+        let writtenEnd = writtenEnd(of: segment)
         if upperBound >= writtenEndOffset || (!isActive && segments[index + 1].baseOffset <= upperBound) {
             return writtenEnd
         }
@@ -100,17 +108,8 @@ extension PartitionLog {
         {
             return LocatedBatch(position: position, baseOffset: offset, header: nil)
         }
-        do {
-            let floor = try segment.offsetIndex().floor(offset: offset)?.position ?? 0
-            var scanner = BatchScanner(
-                file: try segment.file(), from: floor, to: endPosition, buffer: lane.scanBuffer)
-            return try find(offset, &scanner)
-        } catch {
-            throw LogError(reading: error)
-        }
-    }
-
-    private func find(_ offset: Offset, _ scanner: inout BatchScanner) throws(LogError) -> LocatedBatch? {
+        let floor = try segment.offsetIndex().floor(offset: offset)?.position ?? 0
+        var scanner = try segment.scanner(from: floor, to: endPosition, buffer: lane.scanBuffer)
         while true {
             let position = scanner.position
             guard let header = try scanner.next() else { return nil }
@@ -131,9 +130,7 @@ extension PartitionLog {
         if segment.uncheckedBytes.overlaps(start.position..<position),
             let fault = try fault(inSegment: index, from: offset, upTo: position)
         {
-            guard fault.position > start.position else {
-                throw .corrupt(path: segment.filePath, position: fault.position, reason: fault.reason)
-            }
+            guard fault.position > start.position else { throw fault.error(path: segment.filePath) }
             // The batches before it are sound.
             return try slice(
                 ofSegment: index, from: offset, start, end: fault.position, maximumByteCount: maximumByteCount
@@ -141,11 +138,9 @@ extension PartitionLog {
         }
         readPositions.note(
             nextOffset, position: position, inSegment: segment.baseOffset, after: start.baseOffset)
-        let file: any File
-        do { file = try segment.file() } catch { throw LogError(reading: error) }
         return LogSlice(
-            file: file, position: start.position, byteCount: Int(position - start.position),
-            firstOffset: start.baseOffset, nextOffset: nextOffset)
+            file: try segment.fileForReading(), position: start.position,
+            byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset)
     }
 
     /// The first damaged header that a read from `offset` up to the byte `limit` depends on.
@@ -153,11 +148,9 @@ extension PartitionLog {
         inSegment index: Int, from offset: Offset, upTo limit: Int64
     ) throws(LogError) -> OffsetOrder.Fault? {
         let segment = segments[index]
-        let end: (position: Int64, offset: Offset) =
-            index == segments.count - 1
-            ? (commit.pendingPosition, writtenEndOffset)
-            : (segment.readableByteCount, segments[index + 1].baseOffset)
-        return try segment.findFault(from: offset, upTo: limit, end: end, buffer: lane.scanBuffer)
+        let endOffset = index == segments.count - 1 ? writtenEndOffset : segments[index + 1].baseOffset
+        return try segment.findFault(
+            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer)
     }
 
     /// The last batch boundary at or below `target` (but behind the first batch), and the offset after it.
@@ -165,35 +158,24 @@ extension PartitionLog {
         inSegment index: Int, from start: LocatedBatch, notAbove target: Int64, end: Int64
     ) throws(LogError) -> (position: Int64, nextOffset: Offset) {
         let segment = segments[index]
-        do {
-            // All there is: where it ends is known without a look, if it is the end of a segment or of the
-            // log.
-            if target >= end, let nextOffset = offsetAfter(end, inSegment: index) { return (end, nextOffset) }
-            // The batch at the entry may already pass the target; then the slice ends where that batch
-            // begins.
-            var from = start.position
-            if let entry = try segment.offsetIndex().floor(position: min(target, end - 1)),
-                entry.position > from
-            {
-                from = entry.position
-            }
-            var scanner = BatchScanner(file: try segment.file(), from: from, to: end, buffer: lane.scanBuffer)
-            var boundary = from
-            var nextOffset = start.baseOffset
-            var isFirst = true
-            while true {
-                let position = scanner.position
-                guard let header = try scanner.next() else { break }
-                let fits = scanner.position <= target || position == start.position
-                if isFirst || fits { nextOffset = fits ? header.nextOffset : header.baseOffset }
-                isFirst = false
-                guard fits else { break }
-                boundary = scanner.position
-            }
-            return (boundary, nextOffset)
-        } catch {
-            throw LogError(reading: error)
+        // All there is: where it ends is known without a look, if it is the end of a segment or of the log.
+        if target >= end, let nextOffset = offsetAfter(end, inSegment: index) { return (end, nextOffset) }
+        // The batch at the entry may already pass the target; then the slice ends where that batch begins.
+        let entry = try segment.offsetIndex().floor(position: min(target, end - 1))
+        var boundary = max(start.position, entry?.position ?? 0)
+        var scanner = try segment.scanner(from: boundary, to: end, buffer: lane.scanBuffer)
+        var nextOffset = start.baseOffset
+        var isFirst = true
+        while true {
+            let position = scanner.position
+            guard let header = try scanner.next() else { break }
+            let fits = scanner.position <= target || position == start.position
+            if isFirst || fits { nextOffset = fits ? header.nextOffset : header.baseOffset }
+            isFirst = false
+            guard fits else { break }
+            boundary = scanner.position
         }
+        return (boundary, nextOffset)
     }
 
     /// The offset after the bytes that end at `position`, where it is known without reading.
@@ -247,14 +229,6 @@ extension PartitionLog {
         }
     }
 
-    private func upperBound(_ limit: ReadLimit) -> Offset {
-        switch limit {
-        case .logEnd: writtenEndOffset
-        case .highWatermark: min(highWatermark, writtenEndOffset)
-        case .lastStableOffset: min(lastStableOffset, writtenEndOffset)
-        }
-    }
-
     private func search(_ segment: LogSegment, for timestamp: Timestamp) throws -> TimestampOffset? {
         // The entry's batch is the first to reach its timestamp, so everything before it lies below the
         // target.
@@ -262,8 +236,8 @@ extension PartitionLog {
             try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue - 1))?.offset
             ?? segment.baseOffset
         let position = try segment.offsetIndex().floor(offset: from)?.position ?? 0
-        let end = segment === segments.active ? commit.pendingPosition : segment.readableByteCount
-        var scanner = BatchScanner(file: try segment.file(), from: position, to: end, buffer: lane.scanBuffer)
+        var scanner = try segment.scanner(
+            from: position, to: writtenEnd(of: segment), buffer: lane.scanBuffer)
         while true {
             let position = scanner.position
             guard let header = try scanner.next() else { return nil }
@@ -310,9 +284,8 @@ extension PartitionLog {
         var largest = try segment.timeIndex().floor(offset: upperBound - 1)
         // What came between the entry and the next is not in the index.
         let from = try segment.offsetIndex().floor(offset: largest?.offset ?? segment.baseOffset)
-        let end = segment === segments.active ? commit.pendingPosition : segment.readableByteCount
-        var scanner = BatchScanner(
-            file: try segment.file(), from: from?.position ?? 0, to: end, buffer: lane.scanBuffer)
+        var scanner = try segment.scanner(
+            from: from?.position ?? 0, to: writtenEnd(of: segment), buffer: lane.scanBuffer)
         while let header = try scanner.next(), header.baseOffset < upperBound {
             guard header.maxTimestamp > largest?.timestamp ?? .none else { continue }
             largest = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)

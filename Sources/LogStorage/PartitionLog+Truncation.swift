@@ -75,16 +75,11 @@ extension PartitionLog {
     }
 
     private func endOffset(before position: Int64, in segment: LogSegment) throws(LogError) -> Offset {
-        do {
-            let from = position > 0 ? try segment.offsetIndex().floor(position: position - 1)?.position : nil
-            var scanner = BatchScanner(
-                file: try segment.file(), from: from ?? 0, to: position, buffer: lane.scanBuffer)
-            var endOffset = segment.baseOffset
-            while let header = try scanner.next() { endOffset = header.nextOffset }
-            return endOffset
-        } catch {
-            throw LogError(reading: error)
-        }
+        let from = position > 0 ? try segment.offsetIndex().floor(position: position - 1)?.position : nil
+        var scanner = try segment.scanner(from: from ?? 0, to: position, buffer: lane.scanBuffer)
+        var endOffset = segment.baseOffset
+        while let header = try scanner.next() { endOffset = header.nextOffset }
+        return endOffset
     }
 
     /// The truncation itself. Nothing is in flight.

@@ -52,7 +52,7 @@ extension PartitionLog {
         }
         var search = UnreadSearch(start: start, end: end, hasGaps: hasGaps, headersLeft: Self.headerLimit)
         while index < segments.count, segments[index].baseOffset < end {
-            if try look(in: segments[index], isActive: index == segments.count - 1, &search) { break }
+            if try look(in: segments[index], &search) { break }
             index += 1
         }
         return UnreadRecords(count: search.count, first: search.first)
@@ -70,13 +70,10 @@ extension PartitionLog {
     }
 
     /// - Returns: whether the search is complete.
-    private func look(
-        in segment: LogSegment, isActive: Bool, _ search: inout UnreadSearch
-    ) throws(LogError) -> Bool {
-        let writtenEnd = isActive ? commit.pendingPosition : segment.readableByteCount
+    private func look(in segment: LogSegment, _ search: inout UnreadSearch) throws(LogError) -> Bool {
+        let writtenEnd = writtenEnd(of: segment)
         guard let first = try locate(search.start, in: segment, endPosition: writtenEnd) else { return false }
-        let file: any File
-        do { file = try segment.file() } catch { throw LogError(reading: error) }
+        let file = try segment.fileForReading()
         var scanner = BatchScanner(file: file, from: first.position, to: writtenEnd, buffer: lane.scanBuffer)
         while true {
             let position = scanner.position

@@ -61,9 +61,7 @@ struct BatchReader: ~Copyable {
             throw corrupt(error)
         }
         // With a wrong offset an old record would supersede newer ones.
-        if let fault = order.take(header, at: position) {
-            throw .log(.corrupt(path: path, position: fault.position, reason: fault.reason))
-        }
+        if let fault = order.take(header, at: position) { throw .log(fault.error(path: path)) }
         batchRange = start..<start + header.byteCount
         batchPosition = position
         position += Int64(header.byteCount)
