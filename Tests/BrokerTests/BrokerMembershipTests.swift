@@ -15,6 +15,8 @@ import Testing
         var image = MetadataImage()
         var committedOffset = Offset(10)
         var sent: [String] = []
+        /// Of each registration, as they go over the wire.
+        var knownEpochs: [Int64?] = []
         var registration: Result<RegisterBroker.Registration, CommandRefusal> = .success(.init(epoch: 42))
         var heartbeat: Result<BrokerHeartbeat.Outcome, CommandRefusal> = .success(
             .init(isFenced: false, mayShutDown: false))
@@ -31,6 +33,8 @@ import Testing
                 answer = self.heartbeat
             } else {
                 sent.append("register")
+                let request = (command as? RegisterBroker)?.request(clusterID: "c")
+                knownEpochs.append(KnownEpochField.read(request?.unknownTaggedFields ?? []))
                 answer = registration
             }
             guard let result = answer as? Result<Command.Outcome, CommandRefusal> else {
@@ -134,6 +138,20 @@ import Testing
         try controller.register(epoch: 44)
         membership.metadataMoved()
         #expect(membership.state == .recovering)
+    }
+
+    @Test("A broker that does not know its last epoch asks again soon, with the epoch of the metadata")
+    func learnsLastEpoch() throws {
+        let fixture = try LaneFixture()
+        let controller = FakeController()
+        let membership = BrokerMembership(fixture.core, controller)
+        controller.registration = .failure(CommandRefusal(.staleBrokerEpoch, "a later epoch"))
+        membership.join(registration) { _ in }
+        try controller.register(epoch: 41)
+        controller.registration = .success(.init(epoch: 42))
+        fixture.advance(milliseconds: 20)
+        #expect(controller.knownEpochs == [-1, 41])
+        #expect(membership.state == .learning)
     }
 
     /// A broker that has served and asks for its controlled shutdown.

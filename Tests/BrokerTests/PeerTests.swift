@@ -10,18 +10,21 @@ import Testing
 /// A broker of a cluster whose other broker is what the tests make of it.
 @Suite("Partitions that other brokers lead")
 struct PeerTests {
-    /// Makes broker 2 known to the cluster, and counted on.
-    private func registerPeer(_ node: TestNode, _ client: BrokerClient, port: UInt16) throws {
+    private func registration(_ node: TestNode, port: UInt16) -> BrokerRegistrationRequest {
         let features = ClusterFeature.supported.map {
             BrokerRegistrationRequest.Feature(
                 name: $0.key, minSupportedVersion: $0.value.lowerBound,
                 maxSupportedVersion: $0.value.upperBound)
         }
-        let registered = try client.ask(
-            BrokerRegistrationRequest(
-                brokerID: 2, clusterID: node.node.clusterID, incarnationID: UniqueID(high: 2, low: 2),
-                listeners: [.init(name: "PLAINTEXT", host: "127.0.0.1", port: port)], features: features,
-                logDirs: [DirectoryID(UniqueID(high: 2, low: 3))]), version: 3)
+        return BrokerRegistrationRequest(
+            brokerID: 2, clusterID: node.node.clusterID, incarnationID: UniqueID(high: 2, low: 2),
+            listeners: [.init(name: "PLAINTEXT", host: "127.0.0.1", port: port)], features: features,
+            logDirs: [DirectoryID(UniqueID(high: 2, low: 3))])
+    }
+
+    /// Makes broker 2 known to the cluster, and counted on.
+    private func registerPeer(_ node: TestNode, _ client: BrokerClient, port: UInt16) throws {
+        let registered = try client.ask(registration(node, port: port), version: 3)
         try #require(registered.errorCode == .none)
         let heard = try client.ask(
             BrokerHeartbeatRequest(
@@ -41,6 +44,19 @@ struct PeerTests {
                     })
             ]), version: 7)
         try #require(created.topics.map(\.errorCode) == [.none])
+    }
+
+    @Test("a registration is refused if it names an older epoch, and not if it names none")
+    func lateRegistration() throws {
+        let node = try TestNode()
+        let client = try node.client()
+        try registerPeer(node, client, port: 9)
+        var request = registration(node, port: 9)
+        request.incarnationID = UniqueID(high: 2, low: 1)
+        request.unknownTaggedFields = [KnownEpochField.make(-1)]
+        #expect(try client.ask(request, version: 3).errorCode == .staleBrokerEpoch)
+        request.unknownTaggedFields = []
+        #expect(try client.ask(request, version: 3).errorCode == .none)
     }
 
     @Test("who asks for one is told to look for its leader, not that there is none", arguments: [1, 3])

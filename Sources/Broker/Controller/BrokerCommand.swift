@@ -45,7 +45,8 @@ extension RegisterBroker: BrokerCommand {
             },
             rack: rack, logDirs: directories,
             previousBrokerEpoch: wasShutDownCleanly ? previousEpoch ?? -1 : -1)
-        if let syncedEpoch { request.unknownTaggedFields = [SyncedEpoch.field(syncedEpoch)] }
+        if let syncedEpoch { request.unknownTaggedFields.append(SyncedEpoch.field(syncedEpoch)) }
+        if let knownEpoch { request.unknownTaggedFields.append(KnownEpochField.make(knownEpoch)) }
         return request
     }
 

@@ -76,8 +76,11 @@ final class BrokerMembership {
     }
 
     private func register() {
-        guard let registration, state != .ended else { return }
+        guard var registration, state != .ended else { return }
         state = .registering
+        // The stored epoch saves most starts the wait for metadata.
+        registration.knownEpoch = max(
+            core.logs.store.lastBrokerEpoch ?? -1, client.image.brokers[core.nodeID]?.epoch ?? -1)
         let patience = Int64(core.settings[BrokerSettings.registrationMilliseconds])
         client.send(registration, milliseconds: patience) { [weak self] result in
             guard let self, state == .registering else { return }
@@ -88,12 +91,13 @@ final class BrokerMembership {
                 metadataMoved()
                 scheduleHeartbeat()
             case .failure(let refusal):
+                // The metadata that this node lacks are on their way.
+                let isBehind = refusal.code == .staleBrokerEpoch
                 core.logger.log(
-                    .warn, "broker not registered",
+                    isBehind ? .debug : .warn, "broker not registered",
                     [LogField("error", refusal.code), LogField("reason", refusal.message)])
-                core.lane.schedule(afterMilliseconds: Self.registrationPause) { [weak self] in
-                    self?.register()
-                }
+                let pause = isBehind ? Self.impatientPause : Self.registrationPause
+                core.lane.schedule(afterMilliseconds: pause) { [weak self] in self?.register() }
             }
         }
     }
@@ -169,8 +173,8 @@ final class BrokerMembership {
         case .failure(let refusal):
             switch refusal.code {
             case .staleBrokerEpoch, .brokerIDNotRegistered:
-                // Unregistered, or replaced by another registration with this ID, such as a late one of the
-                // process before. A broker that recovers its logs finds out when it serves.
+                // Unregistered, or replaced by another registration with this ID. A broker that recovers its
+                // logs finds out when it serves.
                 if state == .serving || state == .learning { return register() }
             case .notController: break
             default:

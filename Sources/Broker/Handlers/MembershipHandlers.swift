@@ -45,12 +45,14 @@ enum MembershipHandlers {
             wasShutDownCleanly: request.previousBrokerEpoch >= 0)
         if request.previousBrokerEpoch >= 0 { command.previousEpoch = request.previousBrokerEpoch }
         command.syncedEpoch = SyncedEpoch.epoch(request.unknownTaggedFields)
+        command.knownEpoch = KnownEpochField.read(request.unknownTaggedFields)
         context.submit(command) { answer in
             switch answer.result {
             case .success(let granted):
                 context.respond(BrokerRegistrationResponse(brokerEpoch: granted.epoch))
             case .failure(let refusal):
-                note(refusal, context)
+                // Usual for a broker with an empty disk, until it has the metadata.
+                if refusal.code != .staleBrokerEpoch { note(refusal, context) }
                 context.respond(BrokerRegistrationResponse(errorCode: refusal.code))
             }
         }

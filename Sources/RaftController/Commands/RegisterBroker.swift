@@ -49,6 +49,8 @@ public struct RegisterBroker: ControllerCommand {
     /// The epoch in which the broker's process ended, though not cleanly, if all records are there that it
     /// had synced. Nil: not known.
     public var syncedEpoch: Int64?
+    /// The latest epoch of this broker that the process knows of, or -1. Nil: not told, as by older releases.
+    public var knownEpoch: Int64?
 
     public init(
         brokerID: Int32, incarnationID: UniqueID, endpoints: [NodeEndpoint],
@@ -82,6 +84,13 @@ public struct RegisterBroker: ControllerCommand {
                 throw CommandRefusal(
                     .duplicateBrokerRegistration,
                     "another broker \(brokerID) is active; give each broker a node.id of its own")
+            }
+            // The request may be a late one of a process that has ended. It would fence its successor and
+            // describe the logs as they were before. A live process asks again when it has the metadata.
+            if let knownEpoch, knownEpoch < known.epoch {
+                throw CommandRefusal(
+                    .staleBrokerEpoch,
+                    "broker \(brokerID) has epoch \(known.epoch), the request knows of epoch \(knownEpoch)")
             }
         }
         let changes = partitionChanges(known, image, context)

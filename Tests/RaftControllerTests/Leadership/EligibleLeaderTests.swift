@@ -174,6 +174,33 @@ struct EligibleLeaderTests {
         #expect(fixture.partition.eligibleLeaders == (wasUnfenced ? [] : [2]))
     }
 
+    @Test(
+        "a late registration of a process that has ended does not replace its successor",
+        arguments: [true, false], [true, false])
+    func lateRegistration(isSuccessorFenced: Bool, namesLastRun: Bool) throws {
+        var fixture = try PartitionFixture(tracksEligibleLeaders: true)
+        try fixture.apply(.inSync([1, 2]))
+        try fixture.apply(.fence(2))
+        var late = RegisterBroker(
+            brokerID: 2, incarnationID: UniqueID(high: 9, low: 9), endpoints: [],
+            directories: [fixture.directory(2)], isAlive: false, wasShutDownCleanly: false)
+        late.knownEpoch = fixture.epoch(2)
+        late.syncedEpoch = namesLastRun ? fixture.epoch(2) : nil
+        try fixture.apply(.restart(2))
+        try fixture.apply(.heartbeat(2))
+        if isSuccessorFenced { try fixture.apply(.fence(2)) }
+        let successor = fixture.epoch(2)
+        let refusal = #expect(throws: CommandRefusal.self) { try fixture.run(late) }
+        #expect(refusal?.code == .staleBrokerEpoch)
+        #expect(fixture.epoch(2) == successor)
+        #expect(fixture.partition.eligibleLeaders == [2])
+        // A process that runs, for instance on an old copy of the disk, learns the epoch and asks again.
+        late.knownEpoch = successor
+        _ = try fixture.run(late)
+        #expect(fixture.image.brokers[2]?.incarnationID == late.incarnationID)
+        #expect(fixture.partition.eligibleLeaders == [])
+    }
+
     @Test("the feature can be turned on and off while a partition has no leader")
     func featureChanges() throws {
         var fixture = try PartitionFixture()
