@@ -55,6 +55,9 @@ public enum SettingsPage {
             name: "replica.lag.time.max.ms", kafka: "30000",
             reason: "a follower that hangs holds producers up for ten seconds, not for thirty"),
         Difference(
+            name: "replica.fetch.max.bytes", kafka: "1048576",
+            reason: "two of librdkafka's largest batches fit in one fetch, which saves CPU time"),
+        Difference(
             name: "socket.send.buffer.bytes", kafka: "102400",
             reason: "records go out with fewer system calls"),
         Difference(

@@ -63,9 +63,8 @@ public struct NodeSecurity: Sendable {
 
     /// Whether other machines reach a listener without authentication.
     func isOpen(_ listener: String, at host: HostAddress) -> Bool {
-        let isLoopback = host == .ipv6Loopback || host.isIPv4 && host.bytes.first == 127
         let needsCertificate = tls.listeners[listener]?.requiresCertificate ?? false
-        return !isLoopback && listeners[listener] == nil && !needsCertificate
+        return !host.isLoopback && listeners[listener] == nil && !needsCertificate
     }
 }
 

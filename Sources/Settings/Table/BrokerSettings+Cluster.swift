@@ -80,7 +80,7 @@ extension BrokerSettings {
         "replica.fetch.min.bytes", default: 1, .atLeast(1), .bytes,
         meaning: "a follower's fetch is answered at once from so many bytes on")
     public static let replicaFetchMaximumBytes = BrokerSetting<Int>(
-        "replica.fetch.max.bytes", default: 1 << 20, .atLeast(1), .bytes,
+        "replica.fetch.max.bytes", default: 2 << 20, .atLeast(1), .bytes,
         meaning: "how much of one partition a follower fetches at once; a larger batch comes whole")
     public static let replicaFetchResponseBytes = BrokerSetting<Int>(
         "replica.fetch.response.max.bytes", default: 10 << 20, .atLeast(1), .bytes,

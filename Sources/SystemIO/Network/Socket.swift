@@ -45,7 +45,18 @@ public final class Socket: Sendable {
         let flags = Int32(SOCK_CLOEXEC.rawValue) | (isBlocking ? 0 : Int32(SOCK_NONBLOCK.rawValue))
         let kind = Int32(SOCK_STREAM.rawValue) | flags
         let number = try SystemCall.run(.socket, address.description) { socket(address.family, kind, 0) }
-        return Socket(OwnedDescriptor(taking: number), address)
+        let opened = Socket(OwnedDescriptor(taking: number), address)
+        if address.host.isLoopback { opened.avoidPacing() }
+        return opened
+    }
+
+    /// Selects Reno, which every kernel has. BBR, the default of some, sets a timer for each packet, and the
+    /// loopback interface has no queue that this would protect (decision 0024). It has to be done before the
+    /// handshake, because pacing stays on once BBR has started. Accepted sockets inherit the choice.
+    private func avoidPacing() {
+        let name = "reno"
+        // Where a sandbox refuses the option, the connection works without it.
+        _ = setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_CONGESTION, name, socklen_t(name.utf8.count))
     }
 
     // MARK: Coming and going

@@ -31,6 +31,9 @@ public struct HostAddress: Hashable, Sendable, CustomStringConvertible {
 
     public var isIPv4: Bool { high == 0 && low >> 32 == 0xFFFF }
 
+    /// Whether it is `::1` or in 127.0.0.0/8, which other machines do not reach.
+    public var isLoopback: Bool { self == .ipv6Loopback || isIPv4 && ipv4 >> 24 == 127 }
+
     var ipv4: UInt32 { UInt32(truncatingIfNeeded: low) }
 
     /// The address as networks have it: 4 bytes or 16.
