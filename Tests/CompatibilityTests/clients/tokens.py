@@ -134,7 +134,15 @@ def issued(client):
             else:
                 raise AssertionError(f"a token was accepted that should be refused: {reason}")
         issuer.replace_key()
-        assert client(broker.bootstrap, issuer.token("alice")) == "hello", "the issuer's new key is not taken"
+        # The forged token has made the broker look for a key in vain, so it pauses before it asks the issuer again.
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while True:
+            try:
+                assert client(broker.bootstrap, issuer.token("alice")) == "hello"
+                return
+            except PermissionError as error:
+                assert time.monotonic() < deadline, f"the issuer's new key is not taken: {error}"
+                time.sleep(0.1)
     return run
 
 
