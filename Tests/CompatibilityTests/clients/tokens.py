@@ -6,6 +6,7 @@
 
 import argparse
 import asyncio
+import contextlib
 import logging
 import os
 import subprocess
@@ -17,6 +18,7 @@ import confluent_kafka
 import kafka
 import kafka.errors
 import kafka.net.sasl.oauth
+from brokers import wait_for
 from issuer import CLIENT, Issuer, Key
 from kill import PATIENCE_SECONDS, Broker
 
@@ -116,6 +118,10 @@ def aiokafka(bootstrap, token):
 
 def issued(client):
     """A client is served with a token, and reports an expired, a foreign and a forged one as that."""
+    def attempt(issuer, broker):
+        with contextlib.suppress(PermissionError):
+            return client(broker.bootstrap, issuer.token("alice"))
+
     def run(issuer, broker, directory):
         assert client(broker.bootstrap, issuer.token("alice")) == "hello"
         others = [
@@ -135,14 +141,7 @@ def issued(client):
                 raise AssertionError(f"a token was accepted that should be refused: {reason}")
         issuer.replace_key()
         # The forged token has made the broker look for a key in vain, so it pauses before it asks the issuer again.
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while True:
-            try:
-                assert client(broker.bootstrap, issuer.token("alice")) == "hello"
-                return
-            except PermissionError as error:
-                assert time.monotonic() < deadline, f"the issuer's new key is not taken: {error}"
-                time.sleep(0.1)
+        assert wait_for("the issuer's new key", lambda: attempt(issuer, broker)) == "hello"
     return run
 
 
