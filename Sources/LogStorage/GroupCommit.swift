@@ -37,7 +37,11 @@ final class GroupCommit: AppendCompletionHandler {
     private var inFlight: [BufferSlice] = []
     private(set) var pendingByteCount = 0
     /// Something that was appended and is not synced has been promised durability.
-    private var wantsSync = false
+    private var wantsSync = false {
+        didSet { if !wantsSync { mayDelaySync = false } }
+    }
+    /// All that want that sync have allowed to delay it.
+    private(set) var mayDelaySync = false
     private var isFlushNoted = false
     /// Bytes were written between two flushes, which the owner has not been told.
     private var hasNews = false
@@ -118,12 +122,12 @@ final class GroupCommit: AppendCompletionHandler {
     ///
     /// On return it is queued. It is written after the next `flush` (at once on the direct road), synced some
     /// completions later when `durably`.
-    func append(_ slice: BufferSlice, endOffset: Offset, durably: Bool) {
+    func append(_ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false) {
         if pending.capacity == 0 { reserveRoom() }
         pending.append(slice)
         pendingByteCount += slice.byteCount
         queuedEndOffset = endOffset
-        if durably { wantsSync = true }
+        if durably { wantSync(mayDelay: mayDelay) }
         // The sync is left to the flush: the whole turn shares it.
         if road == .direct, pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount {
             writeEarly()
@@ -143,8 +147,13 @@ final class GroupCommit: AppendCompletionHandler {
     /// Asks for everything written so far to be synced.
     func requestSync() {
         guard syncedEndOffset < queuedEndOffset else { return }
-        wantsSync = true
+        wantSync(mayDelay: false)
         noteFlush()
+    }
+
+    private func wantSync(mayDelay: Bool) {
+        mayDelaySync = mayDelay && (mayDelaySync || !wantsSync)
+        wantsSync = true
     }
 
     private func noteFlush() {
@@ -352,6 +361,7 @@ final class GroupCommit: AppendCompletionHandler {
         self.syncedEndOffset = min(syncedEndOffset ?? self.syncedEndOffset, endOffset)
         // Whoever waited for a sync of what is still here when an append was lost gets another.
         wantsSync = owesSync
+        mayDelaySync = false
         owesSync = false
         failure = nil
         if wantsSync { noteFlush() }

@@ -99,6 +99,9 @@ public final class LogLane {
         owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
     }
 
+    /// Whether all appends whose syncs are held back have allowed a delay (`AppendTerms.mayDelaySync`).
+    public var mayDelaySyncs: Bool { dirtyLogs.allSatisfy { $0.commit.mayDelaySync } }
+
     /// Begins syncs that were held back.
     /// - Parameter waits: those wait in whose log directory syncs of this lane are under way, to begin
     ///   together when these have ended.

@@ -14,18 +14,22 @@ public struct LogAppendResult: Sendable {
     public let isDuplicate: Bool
 }
 
-/// What an append has to say of the transaction that its batch opens or ends.
+/// What an append says of the transaction that its batch opens or ends, and of its sync.
 public struct AppendTerms: Sendable {
     /// Whether the coordinator has to have confirmed a transaction that the batch opens, and how it did.
     public let verification: TransactionVerification.Requirement
     /// The transaction version of a marker: see `ProducerStates.checkMarker`.
     public let markerVersion: Int16
+    /// Whether its sync may wait for more appends: see `LogLane.mayDelaySyncs`.
+    public let mayDelaySync: Bool
 
     @inlinable public init(
-        verification: TransactionVerification.Requirement = .none, markerVersion: Int16 = 0
+        verification: TransactionVerification.Requirement = .none, markerVersion: Int16 = 0,
+        mayDelaySync: Bool = false
     ) {
         self.verification = verification
         self.markerVersion = markerVersion
+        self.mayDelaySync = mayDelaySync
     }
 }
 
@@ -102,7 +106,7 @@ extension PartitionLog {
             nextOffset = header.nextOffset
             position += header.byteCount
         }
-        commit.append(batches, endOffset: nextOffset, durably: durably)
+        commit.append(batches, endOffset: nextOffset, durably: durably, mayDelay: terms.mayDelaySync)
         noteUnsynced()
         return LogAppendResult(
             firstOffset: firstOffset, lastOffset: nextOffset - 1, logAppendTime: logAppendTime,

@@ -45,6 +45,8 @@ final class TestNode {
         let fixed = [
             ("dmq.lanes", "\(lanes)"), ("listeners", "PLAINTEXT://127.0.0.1:0"),
             ("dmq.request.memory.bytes", "134217728"),
+            // The clock stands still, so a delayed sync would never begin.
+            ("dmq.sync.delay.ms", "0"),
         ]
         let values = try SettingValues.starting(
             file: nil, commandLine: fixed.map { (key: $0.0, value: $0.1) } + settings

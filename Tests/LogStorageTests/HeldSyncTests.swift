@@ -38,6 +38,30 @@ struct HeldSyncTests {
         #expect(log.syncedEndOffset == Offset(10))
     }
 
+    @Test("Syncs may be delayed only while all who want them allow it", arguments: [false, true])
+    func delay(isRequested: Bool) throws {
+        let fixture = try LogFixture()
+        let log = try fixture.open()
+        fixture.lane.holdsSyncs = true
+        func stream() throws {
+            _ = try log.appendAsLeader(
+                TestBatches.batch(), leaderEpoch: LeaderEpoch(0), terms: AppendTerms(mayDelaySync: true),
+                durably: true)
+            fixture.lane.flush()
+        }
+        // The second round shows that a sync takes the objection with it.
+        for _ in 0..<2 {
+            try stream()
+            #expect(fixture.lane.owesSyncs && fixture.lane.mayDelaySyncs)
+            if isRequested { log.requestSync() } else { try append(1, to: log) }
+            try stream()
+            #expect(!fixture.lane.mayDelaySyncs)
+            fixture.lane.syncHeld(afterOthers: true)
+            wait(fixture)
+            #expect(log.syncedEndOffset == log.writtenEndOffset)
+        }
+    }
+
     @Test("What comes while a sync is under way is held back when that has ended, and lost to nobody")
     func following() throws {
         let fixture = try LogFixture()

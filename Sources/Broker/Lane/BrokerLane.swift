@@ -57,7 +57,7 @@ final class BrokerLane: @unchecked Sendable {
     private let messenger: ReplicaMessenger
     private let logEnds: LogEndReporter
     private let flusher: LogFlusher
-    private let pacer: SyncPacer
+    let pacer: SyncPacer
     /// The lane has its logs and follows the metadata.
     private(set) var hasBegun = false
     /// Fetches to read again once the turn has written its appends.
@@ -91,7 +91,8 @@ final class BrokerLane: @unchecked Sendable {
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
         flusher = LogFlusher(core.lane, core.logs)
-        pacer = SyncPacer(core.lane, logLane)
+        pacer = SyncPacer(
+            core.lane, logLane, delayMilliseconds: core.settings[BrokerSettings.syncDelayMilliseconds])
         fetchSessions = FetchSessions(
             slotCount: core.configuration.fetchSessionSlots / core.configuration.laneCount,
             seed: SystemRandom.seed())
@@ -216,7 +217,8 @@ final class BrokerLane: @unchecked Sendable {
         }
         for (id, change) in delta.topics {
             guard let topic = metadata.topics[id] else { continue }
-            for number in change.partitions { apply(topic, number) }
+            var settings: ReplicaSettings?
+            for number in change.partitions { apply(topic, number, &settings) }
         }
         let deleted = Set(delta.deletedTopics.values.map(\.name))
         let names = deleted.union(delta.topics.keys.compactMap { metadata.topics[$0]?.name })
@@ -241,11 +243,13 @@ final class BrokerLane: @unchecked Sendable {
     }
 
     private func applyAll(_ topic: TopicImage) {
-        for number in topic.partitions.indices { apply(topic, Int32(number)) }
+        var settings: ReplicaSettings?
+        for number in topic.partitions.indices { apply(topic, Int32(number), &settings) }
     }
 
     /// Has the replica of a partition, if this broker has or had one, follow the metadata.
-    private func apply(_ topic: TopicImage, _ number: Int32) {
+    /// - Parameter known: the topic's settings, which the first partition that needs them reads.
+    private func apply(_ topic: TopicImage, _ number: Int32, _ known: inout ReplicaSettings?) {
         let partition = TopicPartition(topic: topic.name, partition: number)
         let image = topic.partitions[Int(number)]
         // Also for the partitions of other lanes, whose records this one sends.
@@ -255,20 +259,19 @@ final class BrokerLane: @unchecked Sendable {
             image.replicas.contains(core.nodeID) || core.replicas.role(of: partition) != .absent,
             !core.isOffline(partition)
         else { return }
-        let own = core.topicSettings(topic)
-        let configuration = own.logConfiguration
-        flusher.note(configuration.flushMilliseconds)
+        let settings = known ?? ReplicaSettings(core.topicSettings(topic))
+        known = settings
+        flusher.note(settings.log.flushMilliseconds)
         // Replicas that are being added do not count yet.
-        let configured = own[TopicSettings.minimumInSyncReplicas]
+        let configured = settings.minimumInSyncReplicas
         let minimum =
             image.addingReplicas.isEmpty ? configured : image.minimumInSyncReplicas(configured)
         var assignment = PartitionAssignment(
             partition: partition, topicID: topic.id, leader: image.leader, leaderEpoch: image.leaderEpoch,
             partitionEpoch: image.partitionEpoch, replicas: image.replicas,
-            inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: configuration)
-        assignment.isThrottledAsLeader = own[TopicSettings.leaderThrottledReplicas].has(number, core.nodeID)
-        assignment.isThrottledAsFollower =
-            own[TopicSettings.followerThrottledReplicas].has(number, core.nodeID)
+            inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: settings.log)
+        assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
+        assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.topicNumber = topicNumber
         take(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)

@@ -4,7 +4,8 @@ internal import Transport
 /// Decides when a lane syncs its logs: as late as appends may share a sync, and no later.
 ///
 /// An acknowledgement costs a tenth if ten share a sync, and one more turn of the lane is far cheaper than a
-/// sync. So syncs begin when a turn has brought nothing more.
+/// sync. So syncs begin when a turn has brought nothing more. Those of a stream wait longer: see
+/// `StreamDelay`.
 final class SyncPacer: TimerHandler {
     private let lane: Lane
     private let logs: LogLane
@@ -12,6 +13,11 @@ final class SyncPacer: TimerHandler {
     private var heldTurnCount = 0
     /// Ends the wait of held syncs for others.
     private var holdTimer: TimerID?
+    private var stream: StreamDelay
+    /// Ends the wait of held syncs for more of a stream.
+    private var streamTimer: TimerID?
+
+    private enum Timer: UInt64 { case hold, stream }
 
     /// How long a sync waits at most for others that are under way on its disk.
     private static let heldMilliseconds: Int64 = 4
@@ -19,26 +25,39 @@ final class SyncPacer: TimerHandler {
     /// Turns for which a sync waits at most while more appends keep coming.
     private static let heldTurnLimit = 8
 
-    init(_ lane: Lane, _ logs: LogLane) {
+    init(_ lane: Lane, _ logs: LogLane, delayMilliseconds: Int) {
         self.lane = lane
         self.logs = logs
+        stream = StreamDelay(milliseconds: delayMilliseconds)
         logs.holdsSyncs = true
     }
+
+    /// Notes an append whose sync may be delayed.
+    func noteStreamedAppend() { stream.noteAppend(at: lane.now) }
 
     /// Writes the appends of a turn, and begins syncs if it is time.
     func endTurn() {
         logs.isQueueAway = lane.isVisited
         logs.flush()
         logs.isQueueAway = false
-        if !lane.isVisited { syncOrWait() } else if logs.holdsBack { lane.lookAgain() }
+        if !lane.isVisited { syncOrWait() } else if logs.holdsBack && !waitForStream() { lane.lookAgain() }
+    }
+
+    /// - Returns: whether the held syncs wait for more of a stream. A timer brings another turn then.
+    private func waitForStream() -> Bool {
+        let deadline = stream.deadline
+        guard lane.now < deadline, logs.mayDelaySyncs else { return false }
+        if streamTimer == nil { streamTimer = lane.schedule(at: deadline, self, tag: Timer.stream.rawValue) }
+        return true
     }
 
     private func syncOrWait() {
         defer { boundHold() }
-        guard logs.owesSyncs else { return }
+        guard logs.owesSyncs, !waitForStream() else { return }
         heldTurnCount += 1
         if lane.isQuiet || heldTurnCount > Self.heldTurnLimit {
             heldTurnCount = 0
+            stream.noteSync(at: lane.now)
             logs.syncHeld(afterOthers: true)
         } else {
             lane.lookAgain()
@@ -51,12 +70,19 @@ final class SyncPacer: TimerHandler {
             // It would wake the lane for nothing.
             if let timer = holdTimer.take() { lane.cancel(timer) }
         } else if holdTimer == nil && !logs.owesSyncs {
-            holdTimer = lane.schedule(at: lane.moment(afterMilliseconds: Self.heldMilliseconds), self)
+            holdTimer = lane.schedule(
+                at: lane.moment(afterMilliseconds: Self.heldMilliseconds), self, tag: Timer.hold.rawValue)
         }
     }
 
     func timerFired(_ tag: UInt64) {
-        holdTimer = nil
-        logs.syncHeld(afterOthers: false)
+        if Timer(rawValue: tag) == .stream {
+            // The end of this turn decides whether to wait on.
+            streamTimer = nil
+        } else {
+            holdTimer = nil
+            stream.noteSync(at: lane.now)
+            logs.syncHeld(afterOthers: false)
+        }
     }
 }

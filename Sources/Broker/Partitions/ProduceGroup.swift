@@ -94,7 +94,8 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
             if operation.context.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
                 return parts[index].take(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
-            try append(records, index, leader, AppendTerms())
+            if operation.isStreamed { owner.pacer.noteStreamedAppend() }
+            try append(records, index, leader, AppendTerms(mayDelaySync: operation.isStreamed))
         } catch {
             fail(index, error, records)
         }

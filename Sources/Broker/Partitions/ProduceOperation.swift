@@ -26,6 +26,8 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     private let partCount: Int
     /// Of a producer with transactions; empty otherwise.
     let transactionalID: String
+    /// Whether the request is large, and its producer goes on without waiting for a sync.
+    let isStreamed: Bool
     private var groups = ProduceGroups()
     private var pendingGroupCount = 0
     private var timer: TimerID?
@@ -38,6 +40,14 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         topics = request.topicData
         partCount = topics.reduce(0) { $0 + $1.partitionData.count }
         transactionalID = request.transactionalID ?? ""
+        isStreamed =
+            context.byteCount >= StreamDelay.requestByteCount
+            && (acks != .all || Self.hasRoomInWindow(context.connection))
+    }
+
+    private static func hasRoomInWindow(_ connection: Connection) -> Bool {
+        let state = connection.context as? ConnectionState
+        return state?.producerWindow.hasRoom(inFlight: connection.requestsInFlight) ?? false
     }
 
     /// - Parameter frame: holds the batches, which are handed on without a copy.

@@ -2,6 +2,22 @@ internal import LogStorage
 internal import RecordFormat
 internal import Settings
 
+/// What the replicas of a topic need of its settings. Read once for all partitions: parsing them takes about
+/// as long as opening a log.
+struct ReplicaSettings {
+    let log: LogConfiguration
+    let minimumInSyncReplicas: Int
+    let throttledLeaders: [ThrottledReplica]
+    let throttledFollowers: [ThrottledReplica]
+
+    init(_ values: TopicSettingValues) {
+        log = values.logConfiguration
+        minimumInSyncReplicas = values[TopicSettings.minimumInSyncReplicas]
+        throttledLeaders = values[TopicSettings.leaderThrottledReplicas]
+        throttledFollowers = values[TopicSettings.followerThrottledReplicas]
+    }
+}
+
 extension TopicSettingValues {
     /// As the topic's logs take them.
     var logConfiguration: LogConfiguration {

@@ -14,6 +14,7 @@ final class ConnectionState {
     /// From ApiVersions; kept only for the metrics of clients.
     var software: (name: String, version: String)?
     var clientInstance: ClientInstance?
+    var producerWindow = ProducerWindow()
     /// Nil on listeners without SASL.
     let authentication: ConnectionAuthentication?
     /// Requests pass the `AuthenticationGate`.

@@ -57,6 +57,11 @@ extension BrokerSettings {
         meaning:
             "appends are refused while a directory's volume has less room than this; the cluster's metadata"
             + " may use it")
+    public static let syncDelayMilliseconds = BrokerSetting<Int>(
+        "dmq.sync.delay.ms", default: 5, .integers(0...100), .milliseconds,
+        meaning:
+            "how long a sync may wait for more of a fast stream of large batches, which saves CPU time; 0:"
+            + " not at all")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
         meaning:
@@ -69,7 +74,7 @@ extension BrokerSettings {
             retentionCheckMilliseconds.descriptor, recoveryPointCheckpointMilliseconds.descriptor,
             startOffsetCheckpointMilliseconds.descriptor, recoveryThreads.descriptor,
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
-            diskReserveBytes.descriptor, segmentRecycleBytes.descriptor,
+            diskReserveBytes.descriptor, syncDelayMilliseconds.descriptor, segmentRecycleBytes.descriptor,
         ])
 
     public static let cleanerEnabled = BrokerSetting<Bool>(

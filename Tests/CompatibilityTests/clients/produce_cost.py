@@ -5,9 +5,11 @@ durability    synced beside page-cache durability, by acks, batch size and numbe
 builds        this build beside the one of --other
 
 The two sides run alternately, each run on new nodes. Prints medians, and the median of the ratios of neighbouring runs.
+"with disk" adds the CPU time of writing what the nodes have left in the page cache, which the kernel would do later.
 """
 
 import argparse
+import glob
 import itertools
 import mmap
 import os
@@ -59,8 +61,18 @@ def produce(setup, cluster, client, count):
         assert process.returncode in (0, 1) and f" {share} delivered" in output, output
 
 
+def write_back(directory):
+    """Syncs all segments, and returns the CPU seconds that it took."""
+    paths = glob.glob(os.path.join(glob.escape(directory), "**", "*.log"), recursive=True)
+    began = time.process_time()
+    for path in paths:
+        with open(path, "rb") as segment:
+            os.fdatasync(segment)
+    return time.process_time() - began
+
+
 def measure(setup, options):
-    """Returns records per second, and CPU seconds and peak MiB of all nodes."""
+    """Returns records per second, and of all nodes: CPU seconds, the same with write-back, and peak MiB."""
     with tempfile.TemporaryDirectory(dir=options.directory) as directory:
         settings = [f"dmq.ack.durability={setup.durability}", "dmq.log.level=error", *options.set]
         cluster = Cluster(setup.program, directory, settings, setup.nodes, replication=[], quorum=[])
@@ -70,8 +82,10 @@ def measure(setup, options):
         os.sync()
         used, began = sum(map(cpu_seconds, cluster.brokers)), time.monotonic()
         produce(setup, cluster, options.client, options.records)
+        rate = options.records / (time.monotonic() - began)
+        seconds = sum(map(cpu_seconds, cluster.brokers)) - used
         result = (
-            options.records / (time.monotonic() - began), sum(map(cpu_seconds, cluster.brokers)) - used,
+            rate, seconds, seconds + write_back(directory),
             sum(memory_kilobytes(broker.process.pid, "VmHWM") for broker in cluster.brokers) / 1024)
         for broker in cluster.brokers:
             broker.kill()
@@ -81,7 +95,7 @@ def measure(setup, options):
 def compare(title, setup, baseline, options):
     runs = [(measure(setup, options), measure(baseline, options)) for _ in range(options.repeat)]
     print(title)
-    for column, (name, digits) in enumerate([("records/s", 0), ("CPU s", 2), ("peak MiB", 0)]):
+    for column, (name, digits) in enumerate([("records/s", 0), ("CPU s", 2), ("with disk", 2), ("peak MiB", 0)]):
         own, other = (statistics.median(run[side][column] for run in runs) for side in (0, 1))
         ratio = statistics.median(first[column] / second[column] for first, second in runs)
         print(f"  {name:10} {own:10,.{digits}f} {other:10,.{digits}f} {ratio:6.2f}", flush=True)
