@@ -58,6 +58,9 @@ public enum SettingsPage {
             name: "replica.fetch.max.bytes", kafka: "1048576",
             reason: "two of librdkafka's largest batches fit in one fetch, which saves CPU time"),
         Difference(
+            name: "replica.high.watermark.checkpoint.interval.ms", kafka: "5000",
+            reason: "high watermarks are written with the other checkpoints, which sync all logs"),
+        Difference(
             name: "socket.send.buffer.bytes", kafka: "102400",
             reason: "records go out with fewer system calls"),
         Difference(

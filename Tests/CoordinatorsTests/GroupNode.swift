@@ -83,11 +83,15 @@ final class GroupNode {
 
     let topics: TableOfTopics
 
-    init(_ settings: GroupSettings = GroupSettings(), topics: [String: Int32] = [:]) throws {
+    init(
+        _ settings: GroupSettings = GroupSettings(), topics: [String: Int32] = [:],
+        commitMilliseconds: Int64? = nil
+    ) throws {
         self.settings = settings
         self.topics = TableOfTopics(topics)
         runtime = CoordinatorRuntime(
-            machine: GroupMachine(settings, surroundings: self.topics), log: log)
+            machine: GroupMachine(settings, surroundings: self.topics), log: log,
+            commitMilliseconds: commitMilliseconds)
         runtime.activate(endOffset: .zero, time)
     }
 

@@ -15,6 +15,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     let partition: TopicPartition
     private let core: LaneCore
     private let log: ReplicatedCoordinatorLog
+    private let commitMilliseconds: Int64?
     private let make: () -> Machine
     /// Executes the orders of the machine, such as writing transaction markers.
     private let carryOut: (Machine.Order, CoordinatorShard) -> Void
@@ -26,18 +27,22 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     /// The number of times that the state was loaded, so that work begun before a reload is recognized.
     private(set) var life = 0
 
-    /// - Parameter make: creates a machine without state.
+    /// - Parameters:
+    ///   - commitMilliseconds: how long an answer waits for the replicas; nil: without limit.
+    ///   - make: creates a machine without state.
     init(
         _ partition: TopicPartition, codec: CompressionCodec, core: LaneCore,
+        commitMilliseconds: Int64? = nil,
         make: @escaping () -> Machine,
         carryOut: @escaping (Machine.Order, CoordinatorShard) -> Void = { _, _ in }
     ) {
         self.partition = partition
         self.core = core
+        self.commitMilliseconds = commitMilliseconds
         self.make = make
         self.carryOut = carryOut
         log = ReplicatedCoordinatorLog(partition, codec: codec, core: core)
-        runtime = CoordinatorRuntime(machine: make(), log: log)
+        runtime = CoordinatorRuntime(machine: make(), log: log, commitMilliseconds: commitMilliseconds)
         began = core.lane.timeSource.monotonicNanoseconds()
         // The replica may report lost appends after this object has gone.
         log.finished = { [weak self] error in self?.appendFinished(error) }
@@ -122,7 +127,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     private func reload() {
         runtime.end(.notCoordinator)
         life += 1
-        runtime = CoordinatorRuntime(machine: make(), log: log)
+        runtime = CoordinatorRuntime(machine: make(), log: log, commitMilliseconds: commitMilliseconds)
         replay = CoordinatorReplay()
         began = core.lane.timeSource.monotonicNanoseconds()
         begin()

@@ -25,6 +25,7 @@ final class GroupCoordinators: @unchecked Sendable {
                 rawValue: UInt8(clamping: core.settings[BrokerSettings.offsetsCompressionCodec]))
             return CoordinatorShard(
                 partition, codec: codec ?? .none, core: core,
+                commitMilliseconds: Int64(core.settings[BrokerSettings.offsetsCommitMilliseconds]),
                 make: { GroupMachine(core.settings.groups, surroundings: surroundings) })
         }
     }

@@ -51,12 +51,12 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         _ = lane.schedule(at: moment, self, tag: duty.rawValue)
     }
 
-    /// One checkpoint writes both files.
+    /// One checkpoint writes all three files.
     private var checkpointMilliseconds: Int64 {
-        Int64(
-            min(
-                core.settings[BrokerSettings.recoveryPointCheckpointMilliseconds],
-                core.settings[BrokerSettings.startOffsetCheckpointMilliseconds]))
+        min(
+            Int64(core.settings[BrokerSettings.recoveryPointCheckpointMilliseconds]),
+            Int64(core.settings[BrokerSettings.startOffsetCheckpointMilliseconds]),
+            core.settings[BrokerSettings.highWatermarkCheckpointMilliseconds])
     }
 
     func timerFired(_ tag: UInt64) {

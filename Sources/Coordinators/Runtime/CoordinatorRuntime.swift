@@ -36,7 +36,9 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private struct Held {
         let endOffset: Offset
-        let answers: [(token: ReplyToken, response: Response)]
+        /// When its requests are refused instead, in milliseconds of the monotonic clock.
+        let deadline: Int64?
+        var answers: [(token: ReplyToken, response: Response)]
         let orders: [Machine.Order]
     }
 
@@ -50,14 +52,22 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// Answers that wait for the log, in its order; those before `firstHeld` have been given.
     private var held: [Held] = []
     private var firstHeld = 0
+    /// How many from `firstHeld` on have timed out.
+    private var timedOutCount = 0
     /// The end of what has been appended or replayed.
     private var endOffset = Offset.zero
     private var nextToken: UInt64 = 0
 
     /// More bytes of keys and values than this are not put in one batch where they need not be.
     private let batchByteCount: Int
+    private let commitMilliseconds: Int64?
 
-    public init(machine: Machine, log: any CoordinatorLog, batchByteCount: Int = 512 << 10) {
+    /// - Parameter commitMilliseconds: how long an answer waits for the log; nil: without limit.
+    public init(
+        machine: Machine, log: any CoordinatorLog, batchByteCount: Int = 512 << 10,
+        commitMilliseconds: Int64? = nil
+    ) {
+        self.commitMilliseconds = commitMilliseconds
         self.machine = machine
         self.log = log
         self.batchByteCount = batchByteCount
@@ -102,14 +112,33 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     // MARK: Time
 
     /// When `fireTimers` has something to do, in milliseconds of the monotonic clock.
-    public var nextDeadline: Int64? { stage == .active ? machine.nextDeadline : nil }
+    public var nextDeadline: Int64? {
+        guard stage == .active else { return nil }
+        guard let commitDeadline else { return machine.nextDeadline }
+        return min(commitDeadline, machine.nextDeadline ?? .max)
+    }
+
+    private var commitDeadline: Int64? {
+        firstHeld + timedOutCount < held.count ? held[firstHeld + timedOutCount].deadline : nil
+    }
 
     /// Does everything that is due.
     public func fireTimers(_ now: CoordinatorMoment) {
+        refuseOverdue(now)
         while stage == .active {
             var effects = Machine.Effects()
             if !machine.expire(now, &effects) { return }
             carryOut(effects, now)
+        }
+    }
+
+    /// The records stay in the log and may still be committed, as if the answer had been lost. The code is
+    /// Kafka's: clients look for the coordinator and ask again.
+    private func refuseOverdue(_ now: CoordinatorMoment) {
+        while let deadline = commitDeadline, deadline <= now.monotonicMilliseconds {
+            let answers = exchange(&held[firstHeld + timedOutCount].answers, with: [])
+            timedOutCount += 1
+            for answer in answers { refuse(answer.token, .coordinatorNotAvailable) }
         }
     }
 
@@ -119,20 +148,20 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         var effects = effects
         if effects.records.isEmpty {
             guard let proof = proofOfLeadership(for: effects) else {
-                return hold(effects.answers, effects.orders)
+                return hold(effects, now)
             }
             effects.records = [proof]
         }
         do throws(CoordinatorLogError) {
             try append(effects, now)
-            hold(effects.answers, effects.orders)
+            hold(effects, now)
         } catch {
             for answer in effects.answers { refuse(answer.token, error.code) }
             guard stage == .active else { return }
             var next = Machine.Effects()
             machine.refused(effects.records, now, &next)
             invariant(next.records.isEmpty, "records that say that records were refused")
-            hold(next.answers, next.orders)
+            hold(next, now)
         }
     }
 
@@ -180,6 +209,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         while firstHeld < held.count, held[firstHeld].endOffset <= committed {
             let next = held[firstHeld]
             firstHeld += 1
+            timedOutCount = max(timedOutCount - 1, 0)
             if firstHeld == held.count {
                 held.removeAll(keepingCapacity: true)
                 firstHeld = 0
@@ -191,10 +221,12 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    private func hold(_ answers: [(token: ReplyToken, response: Response)], _ orders: [Machine.Order]) {
+    private func hold(_ effects: Machine.Effects, _ now: CoordinatorMoment) {
+        let (answers, orders) = (effects.answers, effects.orders)
         if answers.isEmpty && orders.isEmpty { return }
         if firstHeld == held.count && log.highWatermark >= endOffset { return release(answers, orders) }
-        held.append(Held(endOffset: endOffset, answers: answers, orders: orders))
+        let deadline = commitMilliseconds.map { now.monotonicMilliseconds + $0 }
+        held.append(Held(endOffset: endOffset, deadline: deadline, answers: answers, orders: orders))
     }
 
     private func release(_ answers: [(token: ReplyToken, response: Response)], _ orders: [Machine.Order]) {
@@ -227,6 +259,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         stage = .ended(code)
         held = []
         firstHeld = 0
+        timedOutCount = 0
         let all = waiting.sorted { $0.key.rawValue < $1.key.rawValue }
         waiting = [:]
         for (_, one) in all { one.reply(one.request.refusal(code)) }

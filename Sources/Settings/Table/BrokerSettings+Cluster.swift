@@ -100,7 +100,7 @@ extension BrokerSettings {
             "`org.apache.kafka.common.replica.RackAwareReplicaSelector`: consumers read from an in-sync"
             + " replica in their `client.rack`; anything else: from the leader")
     public static let highWatermarkCheckpointMilliseconds = BrokerSetting<Int64>(
-        "replica.high.watermark.checkpoint.interval.ms", default: 5000, .atLeast(1), .milliseconds,
+        "replica.high.watermark.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
         meaning: "how often the high watermarks are written down")
     public static let autoLeaderRebalance = BrokerSetting<Bool>(
         "auto.leader.rebalance.enable", default: true,

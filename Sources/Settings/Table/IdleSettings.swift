@@ -7,8 +7,6 @@ enum IdleSettings {
         BrokerSettings.quorumLingerMilliseconds.descriptor,
         BrokerSettings.metadataIdleMilliseconds.descriptor,
         BrokerSettings.replicaFetchers.descriptor,
-        BrokerSettings.highWatermarkCheckpointMilliseconds.descriptor,
-        BrokerSettings.offsetsCommitMilliseconds.descriptor,
     ]
 
     private static let names = Set(all.map(\.name))
