@@ -87,6 +87,19 @@ struct PeerTests {
                 == [.notLeaderOrFollower, .unknownTopicOrPartition])
     }
 
+    @Test("a producer is told the leader and its address (KIP-951)")
+    func leaderHint() throws {
+        let node = try TestNode()
+        let client = try node.client()
+        try registerPeer(node, client, port: 9)
+        try create("events", on: [2], client)
+
+        let answer = try client.ask(BrokerClient.produce("events", [(0, TestBatches.batch())]), version: 10)
+        let partition = try #require(answer.responses.first?.partitionResponses.first)
+        #expect(partition.errorCode == .notLeaderOrFollower && partition.currentLeader.leaderID == 2)
+        #expect(answer.nodeEndpoints.map { "\($0.nodeID)@\($0.host):\($0.port)" } == ["2@127.0.0.1:9"])
+    }
+
     @Test("a coordinator that does not answer keeps a producer waiting for five seconds, not forever")
     func silentCoordinator() throws {
         let node = try TestNode()

@@ -2,7 +2,8 @@
 
 Checks with confluent-kafka and over REST that consumers read from the replica in their rack (KIP-392), that every broker
 takes and returns records over REST, that records are deleted on all replicas before DeleteRecords is answered, that
-replicas which are not in sync are reported, and that their replication keeps to its throttle. Prints what was measured.
+replicas which are not in sync are reported, that their replication keeps to its throttle, and that high watermarks
+survive a restart. Prints what was measured.
 """
 
 import argparse
@@ -23,7 +24,9 @@ from brokers import Cluster, wait_for
 from kill import PATIENCE_SECONDS
 
 TOPIC = "near"
-SETTINGS = ["replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"]
+SETTINGS = [
+    "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
+    "replica.high.watermark.checkpoint.interval.ms=200"]
 RATE = 2_000_000
 DELETE_RECORDS = 21
 RECORD, RECORDS = b"x" * 10_000, 1200
@@ -172,6 +175,39 @@ def check_reports(program, cluster):
     assert code == 0 and "under-replicated, at min ISR" in text, text
 
 
+def check_lag(leader, missing):
+    """Broker 3 is down, and lacks so many records."""
+    def sample(name):
+        lines = read(leader, "/metrics").splitlines()
+        own = [line for line in lines if line.startswith(name + "{") and f'"{TOPIC}"' in line and 'replica="3"' in line]
+        return float(own[0].split()[1]) if own else None
+
+    wait_for("the lag in records", lambda: sample("dmq_replica_lag_records") == missing)
+    assert sample("dmq_replica_lag_seconds") > 0
+
+
+def check_high_watermark(cluster, directory):
+    """It is written while the brokers run, so that it survives SIGKILL."""
+    path = f"/api/v1/storage/topics/{TOPIC}/partitions/0?timestamp=99999999999999"
+
+    def end():
+        try:
+            return json.loads(read(cluster.brokers[0], path))["nextOffset"]
+        except OSError:
+            return None
+
+    def is_written(number):
+        with open(os.path.join(directory, str(number), "replication-offset-checkpoint"), encoding="utf-8") as file:
+            return f"{TOPIC} 0 {before}" in file.read().splitlines()
+
+    before = end()
+    wait_for("the checkpoints", lambda: all(is_written(number) for number in (1, 2, 3)), 20)
+    for broker in cluster.brokers:
+        broker.kill()
+    cluster.start()
+    assert wait_for("a leader", end) == before
+
+
 def set_rate(program, cluster, rate):
     code, text = command(
         program, cluster.brokers[0], "config", "set", "--broker", "1", f"leader.replication.throttled.rate={rate}")
@@ -184,6 +220,7 @@ def check_throttle(program, cluster):
     check_reports(program, cluster)
     set_rate(program, cluster, RATE)
     produce(cluster, [RECORD] * RECORDS)
+    check_lag(cluster.brokers[0], RECORDS)
     began = time.monotonic()
     last.start()
     lags = []
@@ -223,6 +260,7 @@ def main():
     check_rest(cluster)
     check_deletion(cluster)
     check_throttle(arguments.program, cluster)
+    check_high_watermark(cluster, arguments.directory)
     return cluster.stop()
 
 
