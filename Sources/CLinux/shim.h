@@ -14,4 +14,5 @@
 int fallocate(int descriptor, int mode, off_t offset, off_t length);
 ssize_t pwritev2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 int accept4(int descriptor, struct sockaddr *address, socklen_t *length, int flags);
+int malloc_trim(size_t padding);
 int pthread_setname_np(unsigned long thread, const char *name);

@@ -149,13 +149,17 @@ func listParts(_ text: String) -> [String] {
 
 /// Without white space around it.
 func trimmed(_ text: String) -> String {
-    let space: Set<Character> = [" ", "\t", "\n", "\r", "\r\n", "\u{C}"]
-    guard let first = text.first, let last = text.last, space.contains(first) || space.contains(last) else {
-        return text
-    }
-    let tail = text.drop { space.contains($0) }
-    guard let end = tail.lastIndex(where: { !space.contains($0) }) else { return "" }
+    guard let first = text.first, let last = text.last, isSpace(first) || isSpace(last) else { return text }
+    let tail = text.drop(while: isSpace)
+    guard let end = tail.lastIndex(where: { !isSpace($0) }) else { return "" }
     return String(tail[...end])
+}
+
+private func isSpace(_ character: Character) -> Bool {
+    switch character {
+    case " ", "\t", "\n", "\r", "\r\n", "\u{C}": true
+    default: false
+    }
 }
 
 private func wholeNumber(in unit: SettingUnit) -> String { "a whole number" + of(unit) }

@@ -1,7 +1,6 @@
 internal import Base
 
-/// A block of memory that the kernel reads from or writes to: page aligned, of fixed size, freed with its
-/// last reference.
+/// A block of memory that the kernel reads from or writes to: of fixed size, freed with its last reference.
 ///
 /// Not synchronised: whoever holds it decides who writes. A buffer handed to an `AppendQueue` must not be
 /// written in the range handed over until that write completed.
@@ -12,11 +11,16 @@ public final class IOBuffer: @unchecked Sendable {
     /// Where the memory goes back to; nil when it is the buffer's own.
     private let pool: BufferPool?
 
+    /// Smaller buffers do not begin at a page. Aligning leaves a gap before each of them, which malloc cannot
+    /// use for the next one: reading a small file of each partition left 8 KiB of such gaps for each.
+    private static let alignedByteCount = 64 << 10
+
     /// - Parameter byteCount: size in bytes; at least 1. The bytes are zero.
     public init(byteCount: Int) {
         self.byteCount = byteCount
         pool = nil
-        base = UnsafeMutableRawPointer.allocate(byteCount: max(byteCount, 1), alignment: 4096)
+        base = UnsafeMutableRawPointer.allocate(
+            byteCount: max(byteCount, 1), alignment: byteCount < Self.alignedByteCount ? 16 : 4096)
         base.initializeMemory(as: UInt8.self, repeating: 0, count: max(byteCount, 1))
     }
 

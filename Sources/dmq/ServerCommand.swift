@@ -160,6 +160,8 @@ enum ServerCommand {
         if signal == nil {
             serving(node)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
+            // Recovery has freed its lists of all partitions.
+            ProcessHeap.releaseFreePages()
             signal = stopSignals.wait()
         }
         logger.log(.info, "stopping", [LogField("signal", signal ?? "")])

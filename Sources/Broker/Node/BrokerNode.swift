@@ -316,10 +316,15 @@ public final class BrokerNode: @unchecked Sendable {
 
     private func recover(_ image: MetadataImage) -> [RecoveredPartition] {
         let values = configuration.settings
+        // Asked for each partition, and parsed once for each topic.
+        let known = Locked<[String: LogConfiguration]>([:])
         let directories = PartitionDirectories(image, nodeID: configuration.nodeID) { name, own in
+            if let found = known.withLock({ $0[name] }) { return found }
             let count = image.topics[name]?.partitions.first?.replicas.count ?? 1
-            return TopicSettingValues(broker: values, own: own, replicationFactor: max(count, 1))
+            let parsed = TopicSettingValues(broker: values, own: own, replicationFactor: max(count, 1))
                 .logConfiguration
+            known.withLock { $0[name] = parsed }
+            return parsed
         }
         return store.recoverLogs(
             choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID,

@@ -14,6 +14,7 @@ extension LogStore {
     /// Of two logs of one partition, which a crash at the end of a move leaves, keeps the one that goes
     /// further, and sets the other aside.
     func withoutTwins(_ recovered: [RecoveredPartition], _ newID: () -> UniqueID) -> [RecoveredPartition] {
+        if Set(recovered.lazy.map(\.opening.partition)).count == recovered.count { return recovered }
         var result: [RecoveredPartition] = []
         for (_, twins) in Dictionary(grouping: recovered, by: \.opening.partition) {
             // Of equals the one that is named first, at every start the same.
