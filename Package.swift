@@ -25,6 +25,15 @@ let unchecked: [SwiftSetting] =
     isDependency
     ? [] : [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 
+/// Release builds describe lines for backtraces and profiles, but no variables: most of those are optimized
+/// away, and describing them takes a tenth of the build. The frontend gets the flag after SwiftPM's `-g`.
+let linesOnly: [SwiftSetting] =
+    isDependency
+    ? [] : [.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))]
+
+/// For all modules of the product.
+let common = strict + unchecked + linesOnly
+
 /// The trait of each system library that a program can do without. docs/client.md describes them.
 let traits = ["CZlib": "Gzip", "CSnappy": "Snappy", "CLZ4": "LZ4", "CZstd": "Zstd", "CLiburing": "IOUring"]
 
@@ -38,11 +47,11 @@ func optional(_ name: String) -> Target.Dependency {
 }
 
 func library(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: strict + unchecked + conditions)
+    .target(name: name, dependencies: dependencies, swiftSettings: common + conditions)
 }
 
 func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict + unchecked)
+    .executableTarget(name: name, dependencies: dependencies, swiftSettings: common)
 }
 
 /// Suites that neither simulate nor count their own allocations. In release builds they test optimized
@@ -123,7 +132,7 @@ let package = Package(
         // Level 2: the wire protocol, generated from its schemas by tools/schema.
         .target(
             name: "KafkaProtocol", dependencies: ["Base", "RecordFormat"], exclude: ["Schemas"],
-            swiftSettings: strict + unchecked),
+            swiftSettings: common),
 
         // Level 3: what the cluster's metadata says.
         library("ClusterMetadata", ["Base", "RecordFormat", "KafkaProtocol", "Security"]),
@@ -137,7 +146,7 @@ let package = Package(
             name: "DMQClient",
             dependencies: [
                 "Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks",
-            ], exclude: ["PublicInterface.txt"], swiftSettings: strict + unchecked),
+            ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
         // Level 4: who decides what the metadata says.
         library(

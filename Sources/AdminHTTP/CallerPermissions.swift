@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// What the caller of a request may see of the answers of other brokers. These answer this node, which may

@@ -1,3 +1,4 @@
+internal import Base
 public import KafkaProtocol
 
 /// Whom a quota is for: a user, a client ID, both, or an address. Nil as a name stands for the default.

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// What a configuration is of; raw values are the protocol's.

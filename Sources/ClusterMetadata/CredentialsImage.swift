@@ -1,3 +1,4 @@
+internal import Base
 public import KafkaProtocol
 internal import RecordFormat
 internal import Security

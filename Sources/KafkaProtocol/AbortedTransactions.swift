@@ -1,3 +1,4 @@
+internal import Base
 public import RecordFormat
 
 /// Which batches of a fetch a reader of committed records does not see: markers of transactions, and what

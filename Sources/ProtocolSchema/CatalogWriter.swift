@@ -1,3 +1,5 @@
+internal import Base
+
 /// Writes what lists all messages: the enumeration of APIs and the catalogue of types.
 extension SwiftWriter {
     /// `APIKey`: name, number and versions of every API.

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Everything that is generated.
 public enum GeneratedFiles {
     /// - Parameter texts: the schema files, by their paths relative to the folder of all schemas.

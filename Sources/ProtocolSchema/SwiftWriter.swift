@@ -1,3 +1,5 @@
+internal import Base
+
 /// Writes the Swift for schemas.
 ///
 /// A message becomes a structure with the other structures of the message inside, each with its properties,

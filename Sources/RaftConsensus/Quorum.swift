@@ -1,3 +1,5 @@
+internal import Base
+
 /// The voters at some place of the log, and what a majority of them is.
 public struct Quorum: Hashable, Sendable, CustomStringConvertible {
     /// In the order of their IDs, each of which stands here once.

@@ -1,3 +1,5 @@
+internal import Base
+
 /// What a leader knows of a replica (DescribeQuorum).
 public struct ReplicaStatus: Hashable, Sendable {
     public var key: ReplicaKey

@@ -1,3 +1,4 @@
+import Base
 import DMQClient
 
 /// Topics as the command line names them: names, and patterns with `*` and `?`, which names cannot contain.

@@ -78,7 +78,9 @@ let bannedCalls: [BannedCall] = [
         in: { inLibraries($0) && $0.target != "SystemIO" && $0.target != "RecordFormat" }),
     BannedCall(
         ["package"], /\bpackage +(?:func|var|let|struct|class|enum|protocol|init|final|static)\b/,
-        "front doors are public: package members do not inline across modules", in: everywhere),
+        "front doors are public: package members do not inline across modules",
+        // Its functions are inlinable, and must not replace those of programs that use the client.
+        in: { $0.name != "SharedSort.swift" }),
     BannedCall(
         ["sleep"], /\b(?:Thread|Task)\.sleep\b|\busleep\(|\bnanosleep\(/,
         "wait for what happens, not for time to pass",

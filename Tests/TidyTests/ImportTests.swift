@@ -126,6 +126,19 @@ func unusedDependencyFaults(_ files: [ProjectFile], targets: [String: [String]])
     }
 }
 
+/// Files that sort with the standard library's functions, which are slow to compile: see SharedSort.swift.
+func unsharedSortFaults(_ files: [ProjectFile], targets: [String: [String]]) -> [Fault] {
+    files.compactMap { file in
+        guard let target = file.target, targets[target]?.contains("Base") == true,
+            let line = file.code.firstIndex(where: {
+                $0.holds("sort") && $0.contains(/\bsort(ed)?(\(| \{)/.wordBoundaryKind(.simple))
+            }),
+            !importLines(in: file.code).contains(where: { $0.module == "Base" })
+        else { return nil }
+        return Fault(path: file.path, line: line + 1, message: "import Base, whose sorting compiles faster")
+    }
+}
+
 private func moduleName(_ target: String) -> String { target.replacing("-", with: "_") }
 
 @Suite struct ImportTests {
@@ -145,6 +158,15 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
     @Test("no library or program depends on a module that it does not import")
     func unused() {
         expectNone(unusedDependencyFaults(Repository.sources, targets: targets))
+    }
+
+    @Test("files that sort import Base")
+    func sorting() {
+        expectNone(unsharedSortFaults(Repository.sources, targets: targets))
+        let files = ["", "import Base\n"].map {
+            ProjectFile(path: "Sources/A/A.swift", text: $0 + "a.sorted()")
+        }
+        #expect(unsharedSortFaults(files, targets: ["A": ["Base"]]).map(\.line) == [1])
     }
 
     @Test("a forbidden, an undeclared and a foreign import are found")

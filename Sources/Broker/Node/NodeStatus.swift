@@ -1,3 +1,4 @@
+internal import Base
 public import LogStorage
 internal import RaftController
 public import Transport

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// What users of the cluster agree on with its help: sessions, leases and keys.

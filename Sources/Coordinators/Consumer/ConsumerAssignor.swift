@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// How a coordinator divides partitions among the members of a group, by Kafka's names

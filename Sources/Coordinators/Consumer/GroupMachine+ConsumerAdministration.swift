@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Consumer groups as administrators see them, and what they may do with offsets.

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Subscriptions by regular expressions (KIP-848): resolved here, so that all members read the same.

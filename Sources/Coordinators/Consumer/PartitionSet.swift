@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// Partitions of topics that go by their IDs.

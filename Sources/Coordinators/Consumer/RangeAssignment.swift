@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// Each topic by itself: its readers, static members first, get one run of neighbouring partitions each, the

@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// Offsets that nobody has use for go after a time; groups without members and offsets go with them.

@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// The offsets that groups have committed, and those that transactions are about to.

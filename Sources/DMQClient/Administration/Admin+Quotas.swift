@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 
 /// The clients that a quota applies to: a user, a client ID, both, or an IP address.

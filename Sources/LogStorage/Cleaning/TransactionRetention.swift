@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// Follows the transactions of a log from its beginning and says what compaction may do with their batches.

@@ -1,3 +1,4 @@
+internal import Base
 internal import ClusterMetadata
 
 /// The settings that decide which replicas of a topic count and may lead. The controller reads them from its

@@ -1,3 +1,5 @@
+internal import Base
+
 /// One listener of a node: where it listens, and what others are told of it.
 public struct Listener: Sendable, Equatable {
     /// In capitals.

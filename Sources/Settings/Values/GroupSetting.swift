@@ -1,3 +1,5 @@
+internal import Base
+
 /// A setting that a group of the consumer protocol may have of its own (resource type "group"), within bounds
 /// that the broker sets. Milliseconds.
 public struct GroupSetting: Sendable {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// What DescribeConfigs and `dmq config list` tell of one setting.
 public struct SettingReport: Sendable {
     /// A place that has a value, whether it holds or not.

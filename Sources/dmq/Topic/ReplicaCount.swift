@@ -1,3 +1,4 @@
+import Base
 import DMQClient
 import RecordFormat
 

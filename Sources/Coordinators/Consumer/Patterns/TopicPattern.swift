@@ -1,3 +1,5 @@
+internal import Base
+
 /// A regular expression for names of topics (KIP-848): a name matches as a whole or not at all, in time that
 /// grows with its length only.
 ///

@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// The assignor that Kafka's clients call `range`: the members divide the partitions of each topic into

@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// The assignor that Kafka's clients call `roundrobin`: the partitions of all topics are dealt out one by

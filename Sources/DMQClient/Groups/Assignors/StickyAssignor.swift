@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// The assignor that Kafka's clients call `sticky`. No member can get a partition of another one that would

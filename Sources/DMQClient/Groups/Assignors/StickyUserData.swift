@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// What members with a sticky assignor say about themselves in the user data of their subscription, in the
