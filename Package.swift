@@ -26,7 +26,7 @@ let unchecked: [SwiftSetting] =
     ? [] : [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
 
 /// Release builds describe lines for backtraces and profiles, but no variables: most of those are optimized
-/// away, and describing them takes a tenth of the build. The frontend gets the flag after SwiftPM's `-g`.
+/// away, and describing them takes time. The frontend gets the flag after SwiftPM's `-g`.
 let linesOnly: [SwiftSetting] =
     isDependency
     ? [] : [.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))]
