@@ -37,10 +37,8 @@ final class GroupCommit: AppendCompletionHandler {
     private var inFlight: [BufferSlice] = []
     private(set) var pendingByteCount = 0
     /// Something that was appended and is not synced has been promised durability.
-    private var wantsSync = false {
-        didSet { if !wantsSync { mayDelaySync = false } }
-    }
-    /// All that want that sync have allowed to delay it.
+    private var wantsSync = false
+    /// While that sync is wanted: all that want it have allowed to delay it.
     private(set) var mayDelaySync = false
     private var isFlushNoted = false
     /// Bytes were written between two flushes, which the owner has not been told.
