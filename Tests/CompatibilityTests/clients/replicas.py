@@ -41,9 +41,9 @@ def read(broker, path):
         return answer.read().decode()
 
 
-def metric(broker, name):
-    """The sum of a metric's samples."""
-    lines = read(broker, "/metrics").splitlines()
+def metric(broker, name, *labels):
+    """The sum of a metric's samples that have all `labels`."""
+    lines = [line for line in read(broker, "/metrics").splitlines() if all(label in line for label in labels)]
     return sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith((name + " ", name + "{")))
 
 
@@ -177,13 +177,9 @@ def check_reports(program, cluster):
 
 def check_lag(leader, missing):
     """Broker 3 is down, and lacks so many records."""
-    def sample(name):
-        lines = read(leader, "/metrics").splitlines()
-        own = [line for line in lines if line.startswith(name + "{") and f'"{TOPIC}"' in line and 'replica="3"' in line]
-        return float(own[0].split()[1]) if own else None
-
-    wait_for("the lag in records", lambda: sample("dmq_replica_lag_records") == missing)
-    assert sample("dmq_replica_lag_seconds") > 0
+    labels = (f'topic="{TOPIC}"', 'replica="3"')
+    wait_for("the lag in records", lambda: metric(leader, "dmq_replica_lag_records", *labels) == missing)
+    assert metric(leader, "dmq_replica_lag_seconds", *labels) > 0
 
 
 def check_high_watermark(cluster, directory):
