@@ -59,6 +59,8 @@ final class QuorumDriver: PartitionLogObserver {
     private var life = 0
     /// Set by the effects in their order, which lags behind the node.
     private var appendsAsLeader = false
+    /// The last epoch whose leader is in the log.
+    private var loggedEpoch: LeaderEpoch?
     private var failure: String?
     private let timeSource: any TimeSource
     private let logger: Logger
@@ -351,7 +353,10 @@ final class QuorumDriver: PartitionLogObserver {
 
     private func became(_ role: RaftRole, _ epoch: LeaderEpoch, _ leaderID: Int32?) {
         appendsAsLeader = role == .leader
-        let level: LogLevel = role == .leader || role == .follower ? .info : .debug
+        // A follower whose leader is gone returns to it after each pre-vote that fails. That is no news.
+        let isNews = (role == .leader || role == .follower) && epoch != loggedEpoch
+        if isNews { loggedEpoch = epoch }
+        let level: LogLevel = isNews ? .info : .debug
         logger.log(
             level, role == .leader ? "leads the metadata quorum" : "takes part in the metadata quorum",
             [

@@ -59,6 +59,23 @@ struct QuorumTests {
         #expect(second < 1500)
     }
 
+    @Test("a follower that is left alone does not log its leader again after each pre-vote")
+    func quiet() throws {
+        let simulation = QuorumSimulation(seed: 1, snapshotByteCount: 1 << 20)
+        simulation.isCalm = true
+        try simulation.run(atMost: 3000) { simulation.active != nil }
+        try simulation.run(300)
+        func logged() -> Int { simulation.sink.lines(containing: "level=info", "takes part").count }
+        #expect(logged() == 2)
+        let follower = try #require(simulation.nodes.first { $0 !== simulation.active })
+        for node in simulation.nodes where node !== follower {
+            node.crash()
+            node.restartAt = .max
+        }
+        try simulation.run(10_000)
+        #expect(logged() == 2)
+    }
+
     @Test("has another active controller within 150 ms when the process of the first is killed")
     func killed() throws {
         for seed in 1...20 as ClosedRange<UInt64> {
