@@ -262,6 +262,17 @@ public final class Lane: @unchecked Sendable {
         sendAll()
         ended()
         seeToSleepers()
+        dropWaiting()
+    }
+
+    /// Lets go of timers and connections that wait for a turn which will not come. They refer to the lane,
+    /// so neither they nor the lane and its descriptors would ever be freed.
+    private func dropWaiting() {
+        // Freed after the exchange, because a handler may cancel a timer when it is freed.
+        _ = exchange(&timers, with: LaneTimers())
+        dirty = []
+        resumable = []
+        starving = Backlog()
     }
 
     /// One turn, which waits for something to do at most `waitNanoseconds` (nil: without limit).
