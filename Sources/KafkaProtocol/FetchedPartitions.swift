@@ -110,7 +110,10 @@ public struct FetchedPartitions: ResponseMessage {
         number == 0 || !partitions[number].isInTopic(of: partitions[number - 1])
     }
 
-    private func encode(_ partition: Partition, to writer: inout MessageWriter) throws(ProtocolError) {
+    @inline(__always)
+    private func encode(_ partition: borrowing Partition, to writer: inout MessageWriter)
+        throws(ProtocolError)
+    {
         let version = writer.version
         writer.int32(partition.index)
         writer.int16(partition.errorCode.rawValue)

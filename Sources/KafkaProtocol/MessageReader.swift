@@ -27,15 +27,19 @@ public struct MessageReader: ~Escapable {
     /// Elements of lists that may still come.
     private var elementsLeft: Int
     private let maximumElementCount: Int
+    private let names: KnownNames?
 
-    /// - Parameter maximumElementCount: of all lists of the message together, unknown tagged fields included.
+    /// - Parameters:
+    ///   - maximumElementCount: of all lists of the message together, unknown tagged fields included.
+    ///   - names: where strings are looked up instead of made.
     /// - Throws: when the version is none of the message's.
     @_lifetime(copy bytes)
     init<Whole: Message>(
         _ type: Whole.Type, _ bytes: RawSpan, version: Int16, from position: Int,
-        maximumElementCount: Int = .max
+        maximumElementCount: Int = .max, names: KnownNames? = nil
     ) throws(ProtocolError) {
         self.bytes = bytes
+        self.names = names
         next = position
         message = type.name
         self.version = version
@@ -53,8 +57,11 @@ public struct MessageReader: ~Escapable {
 
     /// Reads a header, whose strings have lengths of two bytes in all versions.
     @_lifetime(copy bytes)
-    init(header name: StaticString, _ bytes: RawSpan, version: Int16) throws(ProtocolError) {
+    init(
+        header name: StaticString, _ bytes: RawSpan, version: Int16, names: KnownNames? = nil
+    ) throws(ProtocolError) {
         self.bytes = bytes
+        self.names = names
         next = 0
         message = name
         self.version = version
@@ -189,10 +196,8 @@ public struct MessageReader: ~Escapable {
     /// The bytes of a range as text, nil when they are not UTF-8.
     @inline(never)
     private func text(_ range: Range<Int>) -> String? {
-        guard let text = try? UTF8Span(validating: Span<UInt8>(_bytes: bytes.extracting(range))) else {
-            return nil
-        }
-        return String(copying: text)
+        guard let names else { return String(validatingBytes: bytes.extracting(range)) }
+        return names.text(bytes.extracting(range))
     }
 
     @inline(never)
@@ -300,6 +305,15 @@ public struct MessageReader: ~Escapable {
         return count
     }
 
+    /// The count of a list whose elements the caller reads, within the limits of a list of `Element`.
+    mutating func count<Element: WireStructure>(
+        of type: Element.Type, _ field: StaticString
+    ) throws(ProtocolError) -> Int {
+        try count(
+            field, minimum: Element.minimumByteCount, stride: MemoryLayout<Element>.stride, mayBeNull: false)
+            ?? 0
+    }
+
     mutating func optionalStructures<Element: WireStructure>(
         _ field: StaticString, mayBeNull: Bool
     ) throws(ProtocolError) -> [Element]? {
@@ -379,14 +393,32 @@ public struct MessageReader: ~Escapable {
         }
     }
 
-    /// The value of the present tag as bytes.
-    mutating func unknownTaggedField(_ tags: Tags) throws(ProtocolError) -> UnknownTaggedField {
+    /// Passes over the value of the present tag.
+    mutating func skipTaggedField(_ tags: Tags) throws(ProtocolError) {
         allowance -= MemoryLayout<UnknownTaggedField>.stride
         if allowance < 0 { throw failure("taggedFields", .tooManyElements(1)) }
         elementsLeft -= 1
         if elementsLeft < 0 { throw failure("taggedFields", .tooManyElementsInAll(maximumElementCount)) }
-        let start = try skip(tags.byteCount, "taggedFields")
-        return UnknownTaggedField(tag: tags.tag, bytes: copy(start..<next))
+        _ = try skip(tags.byteCount, "taggedFields")
+    }
+
+    /// The value of the present tag as bytes.
+    mutating func unknownTaggedField(_ tags: Tags) throws(ProtocolError) -> UnknownTaggedField {
+        try skipTaggedField(tags)
+        return UnknownTaggedField(tag: tags.tag, bytes: copy(tags.start..<next))
+    }
+
+    /// The value of the present tag as `UnknownTaggedField(tag:number:)` has it; nil unless it has 8 bytes.
+    mutating func taggedNumber(_ tags: Tags) throws(ProtocolError) -> Int64? {
+        try skipTaggedField(tags)
+        if tags.byteCount != 8 { return nil }
+        return Int64(bigEndian: bytes.unsafeLoadUnaligned(fromByteOffset: tags.start, as: Int64.self))
+    }
+
+    /// Passes over the tagged fields of a structure that has none of its own, if the version has any.
+    @inline(__always)
+    mutating func skipTaggedFields() throws(ProtocolError) {
+        if isFlexible { _ = try taggedFields() }
     }
 
     /// All tagged fields of a structure that has none of its own.

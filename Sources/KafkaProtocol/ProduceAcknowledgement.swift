@@ -11,68 +11,65 @@ public struct ProduceAcknowledgement: ResponseMessage {
 
     /// What became of one batch.
     public struct Append: Hashable, Sendable {
+        public let partition: Int32
         public let baseOffset: Offset
         public let logAppendTime: Timestamp
         public let logStartOffset: Offset
 
-        public init(baseOffset: Offset, logAppendTime: Timestamp, logStartOffset: Offset) {
+        public init(partition: Int32, baseOffset: Offset, logAppendTime: Timestamp, logStartOffset: Offset) {
+            self.partition = partition
             self.baseOffset = baseOffset
             self.logAppendTime = logAppendTime
             self.logStartOffset = logStartOffset
         }
     }
 
-    /// Of the request: which partitions it names.
-    public let topics: [ProduceRequest.TopicProduceData]
+    /// Those of the request.
+    public private(set) var topics: [RequestedTopic]
     /// One for each partition of `topics`, in their order.
-    public let appends: [Append]
+    public private(set) var appends: [Append]
     public var throttleTimeMilliseconds: Int32 = 0
 
-    public init(_ topics: [ProduceRequest.TopicProduceData], _ appends: [Append]) {
+    public init(_ topics: [RequestedTopic], _ appends: [Append]) {
         self.topics = topics
         self.appends = appends
     }
 
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         let response = try ProduceResponse(from: &reader)
-        topics = response.responses.map { topic in
-            ProduceRequest.TopicProduceData(
-                name: topic.name, topicID: topic.topicID,
-                partitionData: topic.partitionResponses.map { .init(index: $0.index, records: nil) })
-        }
-        appends = response.responses.flatMap(\.partitionResponses).map {
-            Append(
-                baseOffset: $0.baseOffset, logAppendTime: Timestamp($0.logAppendTimeMilliseconds),
-                logStartOffset: $0.logStartOffset)
+        self.init([], [])
+        for topic in response.responses {
+            let start = appends.count
+            appends += topic.partitionResponses.map {
+                Append(
+                    partition: $0.index, baseOffset: $0.baseOffset,
+                    logAppendTime: Timestamp($0.logAppendTimeMilliseconds), logStartOffset: $0.logStartOffset)
+            }
+            topics.append(
+                RequestedTopic(name: topic.name, topicID: topic.topicID, partitions: start..<appends.count))
         }
         throttleTimeMilliseconds = response.throttleTimeMilliseconds
     }
 
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
-        var next = 0
-        // Through spans: taking elements out of arrays would copy them, with all that they refer to.
+        // Through a span: taking elements out of the array would copy them, with all that they refer to.
         let topics = topics.span
         try writer.length(topics.count, "responses")
         for topic in topics.indices {
             if version <= 12 { try writer.string(topics[topic].name, "name") }
             if version == 13 { writer.uuid(topics[topic].topicID.rawValue) }
-            let partitions = topics[topic].partitionData.span
+            let partitions = topics[topic].partitions
             try writer.length(partitions.count, "partitionResponses")
-            for partition in partitions.indices {
-                try encode(appends[next], partitions[partition].index, to: &writer)
-                next += 1
-            }
+            for number in partitions { try encode(appends[number], to: &writer) }
             if writer.isFlexible { writer.noTaggedFields() }
         }
         if version >= 1 { writer.int32(throttleTimeMilliseconds) }
         if writer.isFlexible { writer.noTaggedFields() }
     }
 
-    private func encode(
-        _ append: Append, _ index: Int32, to writer: inout MessageWriter
-    ) throws(ProtocolError) {
-        writer.int32(index)
+    private func encode(_ append: Append, to writer: inout MessageWriter) throws(ProtocolError) {
+        writer.int32(append.partition)
         writer.int16(ErrorCode.none.rawValue)
         writer.int64(append.baseOffset.rawValue)
         if writer.version >= 2 { writer.int64(append.logAppendTime.rawValue) }

@@ -15,10 +15,12 @@ public struct RequestFrame: Hashable, Sendable {
     /// its refusal needs. Of an unknown API only key, version and correlation ID are read: nobody can know
     /// how its header goes on.
     ///
-    /// - Parameter frame: a frame without its length.
+    /// - Parameters:
+    ///   - frame: a frame without its length.
+    ///   - names: where the client ID is looked up instead of made.
     /// - Throws: when the header is malformed.
-    public init(parsing frame: RawSpan) throws(ProtocolError) {
-        var reader = try MessageReader(header: "RequestHeader", frame, version: 1)
+    public init(parsing frame: RawSpan, names: KnownNames? = nil) throws(ProtocolError) {
+        var reader = try MessageReader(header: "RequestHeader", frame, version: 1, names: names)
         let key = try reader.int16("apiKey")
         let version = try reader.int16("apiVersion")
         var header = RequestHeader(
@@ -48,16 +50,45 @@ public struct RequestFrame: Hashable, Sendable {
     public func decode<Body: RequestMessage>(
         _ type: Body.Type, from frame: RawSpan, maximumElementCount: Int = .max
     ) throws(ProtocolError) -> Body {
-        if Body.apiKey.rawValue != header.rawAPIKey {
-            throw ProtocolError(
-                message: Body.name, version: header.apiVersion, field: "", position: bodyPosition,
-                reason: .otherAPI(key: header.rawAPIKey))
-        }
+        try check(isOf: Body.self)
         var reader = try MessageReader(
             Body.self, frame, version: header.apiVersion, from: bodyPosition,
             maximumElementCount: maximumElementCount)
         // What lies behind the last field is left alone, as Kafka does: librdkafka 2.16 sends three bytes too
         // many when it asks for the metadata of all topics.
         return try Body(from: &reader)
+    }
+
+    /// As `decode(_:from:maximumElementCount:)`, into the memory of an earlier request.
+    ///
+    /// - Parameter names: where strings are looked up instead of made.
+    public func decode(
+        into body: inout FlatProduceRequest, from frame: RawSpan, maximumElementCount: Int, names: KnownNames
+    ) throws(ProtocolError) {
+        try read(&body, frame, maximumElementCount, names)
+    }
+
+    /// The same for a fetch. Not generic, so that both are specialized in this module.
+    public func decode(
+        into body: inout FlatFetchRequest, from frame: RawSpan, maximumElementCount: Int, names: KnownNames
+    ) throws(ProtocolError) {
+        try read(&body, frame, maximumElementCount, names)
+    }
+
+    private func read<Body: FlatRequest>(
+        _ body: inout Body, _ frame: RawSpan, _ maximumElementCount: Int, _ names: KnownNames
+    ) throws(ProtocolError) {
+        try check(isOf: Body.Whole.self)
+        var reader = try MessageReader(
+            Body.Whole.self, frame, version: header.apiVersion, from: bodyPosition,
+            maximumElementCount: maximumElementCount, names: names)
+        try body.read(from: &reader)
+    }
+
+    private func check<Body: RequestMessage>(isOf type: Body.Type) throws(ProtocolError) {
+        if Body.apiKey.rawValue == header.rawAPIKey { return }
+        throw ProtocolError(
+            message: Body.name, version: header.apiVersion, field: "", position: bodyPosition,
+            reason: .otherAPI(key: header.rawAPIKey))
     }
 }

@@ -67,7 +67,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if isElected { leaderOffsets = nil }
         assignment = new
         // Consumers that name their leader epoch have to learn of the election.
-        if isElected { FetchWaiters.wake(fetchWaiters.takeAll()) }
+        if isElected { wakeConsumers() }
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
         if isSynced { log.requestSync() }
     }
@@ -96,7 +96,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         log.observer = nil
         fetcher?.remove(self)
         hasEnded = true
-        FetchWaiters.wake(fetchWaiters.takeAll())
+        wakeConsumers()
     }
 
     // MARK: Consumers
@@ -111,6 +111,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     public func wait(_ waiter: any FetchWaiter, part: Int, limit: ReadLimit) {
         fetchWaiters.add(waiter, part: part)
     }
+
+    private func wakeConsumers() { fetchWaiters.reuse(FetchWaiters.wake(fetchWaiters.takeAll())) }
 
     /// Fetches that wait here.
     public var waitingFetchCount: Int { fetchWaiters.unansweredCount }
@@ -132,7 +134,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         guard let leaderOffsets else { return }
         let before = log.highWatermark
         log.advanceHighWatermark(to: leaderOffsets.highWatermark)
-        if log.highWatermark != before { FetchWaiters.wake(fetchWaiters.takeAll()) }
+        if log.highWatermark != before { wakeConsumers() }
         let start = min(leaderOffsets.logStart, log.highWatermark)
         // Fails where the disk does, and that ends the use of the log anyway.
         if start > log.logStartOffset { try? log.advanceLogStart(to: start) }

@@ -191,8 +191,16 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
 
     private func wakeFetches() {
         toldStartOffset = log.logStartOffset
-        FetchWaiters.wake(fetchWaiters.committed.takeAll())
-        FetchWaiters.wake(fetchWaiters.written.takeAll())
+        wakeConsumers()
+        wakeFollowers()
+    }
+
+    private func wakeConsumers() {
+        fetchWaiters.committed.reuse(FetchWaiters.wake(fetchWaiters.committed.takeAll()))
+    }
+
+    private func wakeFollowers() {
+        fetchWaiters.written.reuse(FetchWaiters.wake(fetchWaiters.written.takeAll()))
     }
 
     /// Fetches that wait here.
@@ -227,7 +235,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         if log.writtenEndOffset != toldEndOffset {
             toldEndOffset = log.writtenEndOffset
-            if !fetchWaiters.written.isEmpty { FetchWaiters.wake(fetchWaiters.written.takeAll()) }
+            if !fetchWaiters.written.isEmpty { wakeFollowers() }
         }
         if log.logStartOffset != toldStartOffset { wakeFetches() }
     }
@@ -240,9 +248,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             entry.waiter.appendFinished(part: entry.part, error: nil)
         }
         if !hasEnoughInSync { refuseAppends(upTo: endOffset) }
-        if !fetchWaiters.committed.isEmpty && log.highWatermark != before {
-            FetchWaiters.wake(fetchWaiters.committed.takeAll())
-        }
+        if !fetchWaiters.committed.isEmpty && log.highWatermark != before { wakeConsumers() }
     }
 
     /// Appends that all in-sync replicas have, but too few of them.

@@ -295,7 +295,14 @@ public final class ReplicaManager {
     public func leader(
         of partition: TopicPartition, leaderEpoch: LeaderEpoch? = nil
     ) throws(ReplicaError) -> LeaderReplica {
-        switch requested(partition) {
+        try leader(in: requested(partition), partition, leaderEpoch)
+    }
+
+    @inline(__always)
+    private func leader(
+        in state: State?, _ partition: TopicPartition, _ leaderEpoch: LeaderEpoch?
+    ) throws(ReplicaError) -> LeaderReplica {
+        switch state {
         case .leader(let leader):
             if let failure = leader.log.directory.failure {
                 throw .offline(partition, reason: "\(failure)")
@@ -314,8 +321,9 @@ public final class ReplicaManager {
     public func replica(
         of partition: TopicPartition, leaderEpoch: LeaderEpoch? = nil
     ) throws(ReplicaError) -> any ReadableReplica {
-        guard let follower = follower(of: partition), follower.leader != nil else {
-            return try leader(of: partition, leaderEpoch: leaderEpoch)
+        let state = requested(partition)
+        guard case .follower(let follower) = state, follower.leader != nil else {
+            return try leader(in: state, partition, leaderEpoch)
         }
         if let failure = follower.log.directory.failure { throw .offline(partition, reason: "\(failure)") }
         try follower.checkEpoch(leaderEpoch)

@@ -51,8 +51,12 @@ public struct OutboundPayload: Sendable {
 
     public init(_ bytes: BufferSlice) { append(.bytes(bytes)) }
 
-    /// Makes room for so many pieces at once.
-    public mutating func reserve(pieceCount: Int) { rest.reserveCapacity(pieceCount) }
+    /// Removes all pieces, and keeps their room for the next.
+    public mutating func removeAll() {
+        first = nil
+        rest.clearForReuse()
+        byteCount = 0
+    }
 
     /// Adds a piece behind the others; an empty one is left out.
     public mutating func append(_ piece: OutboundPiece) {

@@ -79,9 +79,7 @@ struct FetchSessionTests {
                 partCount: count, usesTopicIDs: false, isPrivileged: false, now: now)
             for number in 0..<count {
                 session?.set(
-                    FetchPart(
-                        FetchRequest.FetchPartition(partition: Int32(number)), topic: "events",
-                        topicID: .none))
+                    FetchPart(topic: "events", topicID: .none, asked: .init(index: Int32(number))))
             }
             return session
         }

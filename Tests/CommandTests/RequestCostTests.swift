@@ -7,36 +7,40 @@ import Testing
 struct RequestCostTests {
     // A debug build is too slow for valgrind, and allocates more.
     #if !DEBUG
-        /// What a request with one record, or one batch read, may cost at most, without other work on the
-        /// server. Only to be lowered.
-        private struct Limit {
-            let request: String
-            let allocations: Double
-            let references: Double
-        }
-
-        private static let limits = [
-            Limit(request: "produce", allocations: 6.5, references: 270),
-            Limit(request: "fetch", allocations: 12.5, references: 345),
+        /// Retains and releases of a request with one record in one partition. Only to be lowered.
+        private static let referenceLimits: [String: Double] = [
+            "produce": 270, "fetch": 330, "both": 650, "both, session": 665,
         ]
 
-        @Test("a server in its steady state allocates little, and counts few references")
-        func limits() throws {
+        /// Runs the benchmark, and checks its allocations.
+        private func costs(_ options: [String] = []) throws -> [[String: Any]] {
             let run = try Programs.run(
-                Programs.built("dmq-bench"), ["broker", "requests", "--smoke", "--json"])
+                Programs.built("dmq-bench"), ["broker", "requests", "--smoke", "--json"] + options)
             #expect(run.status == 0, "\(run.errors)")
             let costs = try run.objects()
-            #expect(costs.count == 12)
-            for limit in Self.limits {
-                let cost = try #require(
-                    costs.first {
-                        $0["request"] as? String == limit.request && $0["batch"] as? String == "1 record"
-                            && $0["partitions"] as? Int == 1
-                    })
-                #expect(try #require(cost["allocations"] as? Double) <= limit.allocations, "\(cost)")
-                #expect(try #require(cost["references"] as? Double) <= limit.references, "\(cost)")
+            #expect(costs.count == 16)
+            for cost in costs {
+                // Six large batches fill a buffer, and the next buffer has an object. The rest is for timers.
+                let fillsBuffer = cost["batch"] as? String != "1 record" && cost["partitions"] as? Int == 6
+                #expect(try #require(cost["allocations"] as? Double) <= (fillsBuffer ? 1.5 : 0.5), "\(cost)")
+            }
+            return costs
+        }
+
+        @Test("requests in the steady state allocate nothing, and count few references")
+        func limits() throws {
+            let small = try costs().filter {
+                $0["batch"] as? String == "1 record" && $0["partitions"] as? Int == 1
+            }
+            #expect(small.count == Self.referenceLimits.count)
+            for cost in small {
+                let limit = try #require(Self.referenceLimits[cost["request"] as? String ?? ""])
+                #expect(try #require(cost["references"] as? Double) <= limit, "\(cost)")
             }
         }
+
+        @Test("nor do they allocate with syncs, and with partitions on other lanes")
+        func syncedLanes() throws { _ = try costs(["--durability", "synced", "--set", "dmq.lanes=2"]) }
     #endif
 
     @Test("a profile names a function once, and later by its number")

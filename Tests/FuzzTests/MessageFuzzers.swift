@@ -36,7 +36,23 @@ private func fuzzRequest(_ input: [UInt8]) throws {
     guard let key = frame.apiKey, let type = MessageCatalog.requests.first(where: { $0.apiKey == key }) else {
         return
     }
+    if key == .produce || key == .fetch { try checkFlat(frame, input, as: type) }
     try checkRewrite(type, input, version: frame.header.apiVersion, from: frame.bodyPosition)
+}
+
+/// The decoders that a broker uses for Produce and Fetch refuse what the generated ones refuse, and no more.
+private func checkFlat<Whole: RequestMessage>(
+    _ frame: RequestFrame, _ input: [UInt8], as type: Whole.Type
+) throws {
+    var (produce, fetch) = (FlatProduceRequest(), FlatFetchRequest())
+    let bytes = input.span.bytes
+    let flat: Void? =
+        type.apiKey == .produce
+        ? try? frame.decode(into: &produce, from: bytes, maximumElementCount: .max, names: KnownNames())
+        : try? frame.decode(into: &fetch, from: bytes, maximumElementCount: .max, names: KnownNames())
+    if (flat == nil) != ((try? frame.decode(type, from: bytes)) == nil) {
+        throw FuzzFailure("the two decoders of \(type.name) disagree")
+    }
 }
 
 /// What can be read can be written, and what was written is read and written as the same bytes.

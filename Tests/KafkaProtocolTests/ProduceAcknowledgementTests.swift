@@ -7,31 +7,27 @@ struct ProduceAcknowledgementTests {
     private static let topicID = TopicID(UniqueID(high: 3, low: 4))
 
     private static let topics = [
-        ProduceRequest.TopicProduceData(
-            name: "a", topicID: topicID,
-            partitionData: [.init(index: 0, records: nil), .init(index: 7, records: nil)]),
-        ProduceRequest.TopicProduceData(
-            name: "b", topicID: topicID, partitionData: [.init(index: 1, records: nil)]),
+        RequestedTopic(name: "a", topicID: topicID, partitions: 0..<2),
+        RequestedTopic(name: "b", topicID: topicID, partitions: 2..<3),
     ]
     private static let appends = (1...3).map {
         ProduceAcknowledgement.Append(
-            baseOffset: Offset($0 * 100), logAppendTime: $0 == 2 ? Timestamp(5) : .none,
+            partition: Int32(7 - $0), baseOffset: Offset($0 * 100),
+            logAppendTime: $0 == 2 ? Timestamp(5) : .none,
             logStartOffset: Offset($0))
     }
 
     /// The same as a response with all its parts.
     private static var response: ProduceResponse {
-        var next = 0
-        return ProduceResponse(
+        ProduceResponse(
             responses: topics.map { topic in
                 ProduceResponse.TopicProduceResponse(
                     name: topic.name, topicID: topic.topicID,
-                    partitionResponses: topic.partitionData.map { partition in
-                        defer { next += 1 }
-                        return ProduceResponse.PartitionProduceResponse(
-                            index: partition.index, baseOffset: appends[next].baseOffset,
-                            logAppendTimeMilliseconds: appends[next].logAppendTime.rawValue,
-                            logStartOffset: appends[next].logStartOffset)
+                    partitionResponses: appends[topic.partitions].map {
+                        ProduceResponse.PartitionProduceResponse(
+                            index: $0.partition, baseOffset: $0.baseOffset,
+                            logAppendTimeMilliseconds: $0.logAppendTime.rawValue,
+                            logStartOffset: $0.logStartOffset)
                     })
             }, throttleTimeMilliseconds: 9)
     }

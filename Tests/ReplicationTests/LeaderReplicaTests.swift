@@ -219,7 +219,7 @@ struct FetchWaitersTests {
         for part in 1...100_000 {
             let finished = RecordingWaiter()
             waiters.add(finished, part: part)
-            finished.isFinished = true
+            finished.isAnswered = true
             #expect(waiters.count <= 17)
         }
         #expect(waiters.takeAll().contains { $0.waiter === waiting })

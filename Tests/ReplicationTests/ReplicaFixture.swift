@@ -76,7 +76,7 @@ final class RecordingWaiter: ProduceWaiter, FetchWaiter {
     private(set) var stored: [Int] = []
     private(set) var errors: [(part: Int, error: ReplicaError)] = []
     private(set) var advanced: [Int] = []
-    var isFinished = false
+    var isAnswered = false
     var onFinished: (() -> Void)?
 
     func appendFinished(part: Int, error: ReplicaError?) {
@@ -85,6 +85,8 @@ final class RecordingWaiter: ProduceWaiter, FetchWaiter {
     }
 
     func appendStored(part: Int) { stored.append(part) }
+
+    func isFinished(part: Int) -> Bool { isAnswered }
 
     func partitionAdvanced(part: Int) { advanced.append(part) }
 }

@@ -118,7 +118,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
 
     // MARK: FetchWaiter
 
-    var isFinished: Bool { isOver || runtime.stage != .loading }
+    func isFinished(part: Int) -> Bool { isOver || runtime.stage != .loading }
 
     /// The high watermark has moved while the log was read.
     func partitionAdvanced(part: Int) { loadSoon() }

@@ -3,12 +3,13 @@ internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
 internal import Security
+internal import SystemIO
 
 /// Fetch: records out of partitions.
 enum FetchHandler {
     static let served = [
-        ServedAPI(4...18, .topic(.read).or(.cluster(.clusterAction)), .duringStart) {
-            (request: FetchRequest, context) in handle(request, context)
+        ServedAPI(.fetch, 4...18, .topic(.read).or(.cluster(.clusterAction)), .duringStart) {
+            (context, frame, parsed) throws(ProtocolError) in try handle(context, frame, parsed)
         }
     ]
 
@@ -17,21 +18,32 @@ enum FetchHandler {
     private static let finalEpoch: Int32 = -1
     private static let readCommitted: Int8 = 1
 
-    private static func handle(_ request: FetchRequest, _ context: RequestContext) {
-        if QuorumMemberHandlers.isOfMetadata(request) {
-            guard context.allowsOnCluster(.clusterAction) else {
-                return context.respond(FetchResponse(errorCode: .clusterAuthorizationFailed))
-            }
-            return QuorumMemberHandlers.answer(.fetch(request), context)
+    private static func handle(
+        _ context: RequestContext, _ frame: BufferSlice, _ parsed: RequestFrame
+    ) throws(ProtocolError) {
+        let memory = context.broker.memory
+        let limit = context.core.configuration.requestElementCount
+        try parsed.decode(
+            into: &memory.fetchRequest, from: frame.bytes, maximumElementCount: limit, names: memory.names)
+        guard QuorumMemberHandlers.isOfMetadata(memory.fetchRequest) else {
+            context.core.name(&memory.fetchRequest.topics, version: context.version)
+            return handle(memory.fetchRequest, context)
         }
+        let request = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
+        guard context.allowsOnCluster(.clusterAction) else {
+            return context.respond(FetchResponse(errorCode: .clusterAuthorizationFailed))
+        }
+        QuorumMemberHandlers.answer(.fetch(request), context)
+    }
+
+    private static func handle(_ request: FlatFetchRequest, _ context: RequestContext) {
         guard context.broker.hasBegun else {
             return context.connection.close(because: "the node is starting")
         }
-        let replica = replica(request, context)
-        let parts = asked(request, context)
+        let replica = replica(request)
         let session: FetchSession?
         do throws(SessionRefusal) {
-            session = try self.session(request, parts, replica, context)
+            session = try self.session(request, replica, context)
         } catch {
             context.logRefusal("fetch session refused") { [LogField("error", error.code)] }
             return context.respond(FetchResponse(errorCode: error.code))
@@ -44,52 +56,58 @@ enum FetchHandler {
             limit = min(limit, allowed)
         }
         let terms = FetchTerms(
-            replica: replica, consumer: replica == nil ? place(request, context) : nil,
+            replica: replica, mayReadFollowers: replica == nil && context.version >= 11,
+            consumer: replica == nil ? place(request, context) : nil,
             isolation: replica != nil
                 ? .logEnd : request.isolationLevel == readCommitted ? .lastStableOffset : .highWatermark,
-            minimumByteCount: min(Int(request.minBytes), limit), maximumByteCount: limit)
-        if let replica, request.sessionEpoch == finalEpoch, parts.contains(where: { $0.byteLimit > 0 }) {
+            minimumByteCount: min(Int(request.minBytes), limit), maximumByteCount: limit,
+            waitMilliseconds: Int64(request.maxWaitMilliseconds),
+            isIncremental: session != nil && request.sessionEpoch != initialEpoch)
+        if let replica, request.sessionEpoch == finalEpoch,
+            request.partitions.contains(where: { $0.maxBytes > 0 })
+        {
             context.broker.endIdleFetches(of: replica.nodeID)
         }
-        let operation = FetchOperation(
-            context, terms, waitMilliseconds: Int64(request.maxWaitMilliseconds), session: session,
-            isIncremental: session != nil && request.sessionEpoch != initialEpoch)
-        operation.start(parts)
+        let operation = context.broker.memory.fetchOperations.take() ?? FetchOperation(context.broker)
+        operation.begin(context, terms, session: session)
+        if session == nil {
+            let readable = terms.readable(request.topics.map(\.name), context)
+            forEachPart(of: request, context.broker.memory) { operation.add($0, readable: readable) }
+        }
+        operation.start()
     }
 
     /// The follower that fetches; nil for a consumer.
-    private static func replica(_ request: FetchRequest, _ context: RequestContext) -> FetchingReplica? {
-        let state = request.replicaState
-        let nodeID = context.version >= 15 ? state.replicaID : request.replicaID
-        if nodeID < 0 { return nil }
+    private static func replica(_ request: FlatFetchRequest) -> FetchingReplica? {
+        if request.replicaID < 0 { return nil }
         return FetchingReplica(
-            nodeID: nodeID, brokerEpoch: state.replicaEpoch,
-            requestNumber: FetchNumberField.read(request.unknownTaggedFields))
+            nodeID: request.replicaID, brokerEpoch: request.replicaEpoch, requestNumber: request.requestNumber
+        )
     }
 
-    /// Where a consumer is that may read from followers; nil for clients from before that (KIP-392).
-    private static func place(_ request: FetchRequest, _ context: RequestContext) -> ConsumerPlace? {
-        guard context.version >= 11 else { return nil }
-        let isChosen = context.core.configuration.replicaSelector == .rackAware && !request.rackID.isEmpty
-        return ConsumerPlace(rack: isChosen ? request.rackID : nil, listener: context.listener)
+    /// Nil unless the consumer names its rack, and replicas are chosen by it.
+    private static func place(_ request: FlatFetchRequest, _ context: RequestContext) -> ConsumerPlace? {
+        if request.rackID.isEmpty || context.core.configuration.replicaSelector != .rackAware { return nil }
+        return ConsumerPlace(rack: request.rackID, listener: context.listener)
     }
 
     private struct SessionRefusal: Error { let code: ErrorCode }
 
     /// The session of the request, with its changes; nil if it wants none, or there is no room for one.
     private static func session(
-        _ request: FetchRequest, _ parts: [FetchPart], _ replica: FetchingReplica?, _ context: RequestContext
+        _ request: FlatFetchRequest, _ replica: FetchingReplica?, _ context: RequestContext
     ) throws(SessionRefusal) -> FetchSession? {
         let sessions = context.broker.fetchSessions
-        let usesTopicIDs = context.version >= 13
-        let epoch = context.version >= 7 ? request.sessionEpoch : finalEpoch
+        let usesTopicIDs = context.version >= RequestedTopic.firstVersionWithID
+        let epoch = request.sessionEpoch
         let now = context.core.lane.now
         let session: FetchSession
         if epoch == finalEpoch || epoch == initialEpoch {
             if request.sessionID != 0 { sessions.remove(request.sessionID) }
-            guard epoch == initialEpoch, !parts.isEmpty,
+            guard epoch == initialEpoch, !request.partitions.isEmpty,
                 let made = sessions.make(
-                    partCount: parts.count, usesTopicIDs: usesTopicIDs, isPrivileged: replica != nil, now: now
+                    partCount: request.partitions.count, usesTopicIDs: usesTopicIDs,
+                    isPrivileged: replica != nil, now: now
                 )
             else { return nil }
             session = made
@@ -105,16 +123,18 @@ enum FetchHandler {
             of: FetchSession.Reader(
                 nodeID: replica?.nodeID, brokerEpoch: replica?.brokerEpoch,
                 isolationLevel: request.isolationLevel))
-        for part in parts { session.set(part) }
+        forEachPart(of: request, context.broker.memory) { session.set($0) }
         if epoch != initialEpoch { update(session, request, context) }
         return session
     }
 
     /// Takes out the partitions that the client has forgotten, and finds the names of topics.
-    private static func update(_ session: FetchSession, _ request: FetchRequest, _ context: RequestContext) {
-        if !request.forgottenTopicsData.isEmpty {
+    private static func update(
+        _ session: FetchSession, _ request: FlatFetchRequest, _ context: RequestContext
+    ) {
+        if !request.forgottenTopics.isEmpty {
             session.remove(
-                request.forgottenTopicsData.flatMap { topic in
+                request.forgottenTopics.flatMap { topic in
                     topic.partitions.map {
                         FetchSessionKey(topic: topic.topic, topicID: topic.topicID, partition: $0)
                     }
@@ -123,40 +143,39 @@ enum FetchHandler {
         // A topic that nobody knew by its ID may have come about since.
         for known in session.active where known.part.topic.isEmpty {
             guard let topic = context.core.metadata.topics[known.part.topicID] else { continue }
-            known.part = known.part.named(topic.name)
+            known.part.topic = topic.name
         }
     }
 
-    /// The partitions in the request. One whose topic ID is not known has no name.
-    private static func asked(_ request: FetchRequest, _ context: RequestContext) -> [FetchPart] {
-        var parts: [FetchPart] = []
-        parts.reserveCapacity(request.topics.reduce(0) { $0 + $1.partitions.count })
+    /// Calls `body` for each partition in the request, once: naming one a million times must not have it
+    /// read, and waited for, a million times.
+    @inline(__always)
+    private static func forEachPart(
+        of request: FlatFetchRequest, _ memory: RequestMemory, _ body: (FetchPart) -> Void
+    ) {
+        let mayHaveTwins = mayHaveTwins(request.partitions)
         for topic in request.topics {
-            let name =
-                context.version >= 13 ? context.core.metadata.topics[topic.topicID]?.name ?? "" : topic.topic
-            for asked in topic.partitions {
-                parts.append(FetchPart(asked, topic: name, topicID: topic.topicID))
+            for number in topic.partitions {
+                let part = FetchPart(
+                    topic: topic.name, topicID: topic.topicID, asked: request.partitions[number])
+                if mayHaveTwins {
+                    let key = FetchSession.key(part, usesTopicIDs: topic.topicID != .none)
+                    if !memory.fetchedKeys.insert(key).inserted { continue }
+                }
+                body(part)
             }
         }
-        return mayHaveTwins(parts) ? withoutTwins(parts) : parts
+        if mayHaveTwins { memory.forgetFetchedKeys() }
     }
 
     /// False if the numbers of the partitions show, without hashing, that none is named twice.
-    private static func mayHaveTwins(_ parts: [FetchPart]) -> Bool {
+    private static func mayHaveTwins(_ partitions: [FlatFetchRequest.Partition]) -> Bool {
         var seen: UInt64 = 0
-        for index in parts.indices {
-            let bit = UInt64(1) &<< parts[index].partition
+        for partition in partitions {
+            let bit = UInt64(1) &<< partition.index
             if seen & bit != 0 { return true }
             seen |= bit
         }
         return false
-    }
-
-    /// Each partition once: naming one a million times must not have it read, and waited for, a million
-    /// times.
-    private static func withoutTwins(_ parts: [FetchPart]) -> [FetchPart] {
-        var known: Set<FetchSessionKey> = []
-        known.reserveCapacity(parts.count)
-        return parts.filter { known.insert(FetchSession.key($0, usesTopicIDs: $0.topic.isEmpty)).inserted }
     }
 }

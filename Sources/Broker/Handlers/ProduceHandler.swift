@@ -10,39 +10,46 @@ enum ProduceHandler {
     static let served = [
         // Versions before 3 carry message formats that are not stored. They are named all the same, because
         // librdkafka takes the compression codecs for missing where version 0 is; and refused in the answer.
-        ServedAPI(0...13, .topic(.write)) { (request: ProduceRequest, context, frame) in
-            handle(request, context, frame)
+        ServedAPI(.produce, 0...13, .topic(.write)) { (context, frame, parsed) throws(ProtocolError) in
+            try handle(context, frame, parsed)
         }
     ]
 
-    private static func handle(_ request: ProduceRequest, _ context: RequestContext, _ frame: BufferSlice) {
-        context.span?.noteProduced(request, frame, context.core)
-        guard let acks = RequiredAcks(rawValue: request.acks), context.version >= 3 else {
+    private static func handle(
+        _ context: RequestContext, _ frame: BufferSlice, _ parsed: RequestFrame
+    ) throws(ProtocolError) {
+        let (broker, core) = (context.broker, context.core)
+        let operation = broker.memory.produceOperations.take() ?? ProduceOperation(broker)
+        try parsed.decode(
+            into: &operation.request, from: frame.bytes,
+            maximumElementCount: core.configuration.requestElementCount, names: broker.memory.names)
+        core.name(&operation.request.topics, version: context.version)
+        context.span?.noteProduced(operation.request, frame)
+        guard let acks = RequiredAcks(rawValue: operation.request.acks), context.version >= 3 else {
             let code: ErrorCode = context.version < 3 ? .unsupportedVersion : .invalidRequiredAcks
-            return refuseAll(request, context, code)
+            return refuseAll(operation.request, context, code)
         }
-        if context.broker.isAuthorizing, hasForbiddenTransaction(request, context, frame) {
-            return refuseAll(request, context, .transactionalIDAuthorizationFailed)
+        if broker.isAuthorizing, hasForbiddenTransaction(operation.request, context, frame) {
+            return refuseAll(operation.request, context, .transactionalIDAuthorizationFailed)
         }
-        let operation = ProduceOperation(request, context, acks: acks)
-        operation.start(frame)
+        operation.start(context, frame, acks: acks)
     }
 
     /// Whether records belong to a transaction that the caller may not write in.
     private static func hasForbiddenTransaction(
-        _ request: ProduceRequest, _ context: RequestContext, _ frame: BufferSlice
+        _ request: FlatProduceRequest, _ context: RequestContext, _ frame: BufferSlice
     ) -> Bool {
-        let isTransactional = request.topicData.contains { topic in
-            topic.partitionData.contains { data in
-                guard let range = data.records?.range else { return false }
-                return RecordBatchHeader.isTransactional(frame.bytes.extracting(range))
-            }
+        let isTransactional = request.batches.contains { batch in
+            guard let range = batch.records else { return false }
+            return RecordBatchHeader.isTransactional(frame.bytes.extracting(range))
         }
         guard isTransactional else { return false }
         return request.transactionalID.map { !context.allows(.write, .transactionalID, $0) } ?? true
     }
 
-    private static func refuseAll(_ request: ProduceRequest, _ context: RequestContext, _ code: ErrorCode) {
+    private static func refuseAll(
+        _ request: FlatProduceRequest, _ context: RequestContext, _ code: ErrorCode
+    ) {
         context.logRefusal("produce refused") {
             [LogField("error", code), LogField("acks", request.acks)]
         }
@@ -51,12 +58,12 @@ enum ProduceHandler {
         }
         context.respond(
             ProduceResponse(
-                responses: request.topicData.map { topic in
+                responses: request.topics.map { topic in
                     ProduceResponse.TopicProduceResponse(
                         name: topic.name, topicID: topic.topicID,
-                        partitionResponses: topic.partitionData.map {
+                        partitionResponses: request.batches[topic.partitions].map {
                             ProduceResponse.PartitionProduceResponse(
-                                index: $0.index, errorCode: code, baseOffset: Offset(-1))
+                                index: $0.partition, errorCode: code, baseOffset: Offset(-1))
                         })
                 }))
     }

@@ -23,10 +23,10 @@ enum QuorumMemberHandlers {
     ]
 
     /// Whether a fetch is for the metadata log, which the quorum serves and no replica.
-    static func isOfMetadata(_ request: FetchRequest) -> Bool {
+    static func isOfMetadata(_ request: FlatFetchRequest) -> Bool {
         request.topics.count == 1
             && (request.topics[0].topicID == .clusterMetadata
-                || request.topics[0].topic == MetadataLog.topic)
+                || request.topics[0].name == MetadataLog.topic)
     }
 
     /// Has this node's controller answer.

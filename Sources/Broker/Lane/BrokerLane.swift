@@ -33,7 +33,9 @@ final class BrokerLane: @unchecked Sendable {
     let telemetry: LaneTelemetry?
     /// Waits for the disk, so that the lane does not.
     let workers: WorkerThreads
+    let memory: RequestMemory
     let encoder: ResponseEncoder
+    let fetchResponder = FetchResponder()
     let fetchSessions: FetchSessions
     let quotas: LaneQuotas
     /// Bounds the log lines about refused requests.
@@ -88,6 +90,7 @@ final class BrokerLane: @unchecked Sendable {
         audit = AuditLog(core.logger, core.configuration.auditSink)
         telemetry = shared.telemetry.map { LaneTelemetry($0, core.settings) }
         workers = shared.workers
+        memory = RequestMemory(laneCount: placement.laneCount)
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
         flusher = LogFlusher(core.lane, core.logs)
@@ -127,19 +130,25 @@ final class BrokerLane: @unchecked Sendable {
 
     /// Ties the log storage to the turns of the lane. Before the lane runs.
     func attach() throws(IOError) {
-        core.lane.turnEnded = { [unowned self] in
-            pacer.endTurn()
-            runWokenFetches()
-            messenger.endTurn()
-            if index == 0 { controller.seat?.updateTimer() }
-        }
-        try core.lane.attach(logLane.queue) { [unowned self] in
-            logLane.poll(waitNanoseconds: 0)
-            if logLane.owesSyncs { core.lane.lookAgain() }
-            runWokenFetches()
-            messenger.endTurn()
-        }
+        // Methods, because each use of an unowned reference is counted twice.
+        core.lane.turnEnded = { [unowned self] in endTurn() }
+        try core.lane.attach(logLane.queue) { [unowned self] in takeCompletions() }
         core.lane.ended = { [unowned self] in close() }
+    }
+
+    private func endTurn() {
+        pacer.endTurn()
+        runWokenFetches()
+        messenger.endTurn()
+        if index == 0 { controller.seat?.updateTimer() }
+    }
+
+    /// Writes and syncs have ended.
+    private func takeCompletions() {
+        logLane.poll(waitNanoseconds: 0)
+        if logLane.owesSyncs { core.lane.lookAgain() }
+        runWokenFetches()
+        messenger.endTurn()
     }
 
     private func close() {
@@ -155,6 +164,7 @@ final class BrokerLane: @unchecked Sendable {
         core.replicas.close()
         fetchSessions.removeAll()
         wokenFetches.removeAll()
+        memory.close()
     }
 
     /// Answers requests that wait at coordinators or for leases: the node stops.

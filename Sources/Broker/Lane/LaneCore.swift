@@ -139,6 +139,14 @@ final class LaneCore: @unchecked Sendable {
         }
     }
 
+    /// Gives their names to the topics of a request that has their IDs. Unknown ones keep an empty name.
+    func name(_ topics: inout [RequestedTopic], version: Int16) {
+        if version < RequestedTopic.firstVersionWithID { return }
+        for index in topics.indices {
+            topics[index].name = metadata.topics[topics[index].topicID]?.name ?? ""
+        }
+    }
+
     // MARK: Other brokers
 
     /// The other broker that leads a partition; nil if this one does or none is known to.

@@ -9,7 +9,10 @@ struct PartitionPlacement: Sendable {
         if laneCount == 1 { return 0 }
         // FNV-1a.
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in partition.topic.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        // Through a span: the string's own iterator takes 30 instructions for each byte.
+        let topic = partition.topic
+        let bytes = topic.utf8.span
+        for index in bytes.indices { hash = (hash ^ UInt64(bytes[index])) &* 0x100_0000_01B3 }
         return Int((hash >> 32 &+ UInt64(UInt32(bitPattern: partition.partition))) % UInt64(laneCount))
     }
 }

@@ -1,7 +1,9 @@
+internal import Base
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
 internal import Replication
+internal import Synchronization
 
 /// What lanes have found for a fetch.
 struct FetchYield {
@@ -21,38 +23,97 @@ struct FetchYield {
 }
 
 /// The partitions of a fetch that belong to one lane: read there, and waiting there for more.
+/// Serves one fetch after the other, see `RequestMemory`.
 final class FetchGroup: FetchWaiter, @unchecked Sendable {
-    // @unchecked: touched on the owner's lane only, but for `add` and what never changes.
+    // @unchecked: the owner's lane has it from `read` until it reports, and the connection's between reads.
+    // `watched` is always the owner's, which partitions call at any time; `firstPart` is atomic for that.
 
+    /// About the memory that one takes without its lists.
+    private static let memoryByteCount = 224
+
+    /// The lane of the connection.
+    private let home: BrokerLane
+    private let owner: BrokerLane
+    /// That of the owner.
+    let laneIndex: Int
+    /// Nil between fetches.
+    private var operation: FetchOperation?
+    private var terms = FetchTerms()
     private var items: [FetchItem] = []
-    private let operation: FetchOperation
-    let owner: BrokerLane
-    private(set) var isFinished = false
     /// What the request says about a follower's log holds for the first read of its fetch only.
-    private var isFirstRead: Bool
+    private var isFirstRead = false
+    /// Whether there will be another read.
+    private var mayWait = false
+    /// Of the last read.
+    private var yield = FetchYield()
+    /// The number under which the first item waits at its partition. Numbers go on from fetch to fetch,
+    /// because partitions keep those of answered fetches for a while: all lower ones are finished.
+    private let firstPart = Atomic(0)
+    /// Which items wait at their partitions, and the number of the first.
+    private var watched: (firstPart: Int, items: [Bool]) = (0, [])
 
-    init(_ item: FetchItem, operation: FetchOperation, owner: BrokerLane, expecting count: Int) {
-        items.reserveCapacity(count)
-        items.append(item)
-        self.operation = operation
+    init(home: BrokerLane, owner: BrokerLane) {
+        self.home = home
         self.owner = owner
-        isFirstRead = !operation.hasRead
+        laneIndex = owner.index
     }
 
-    /// Adds a partition, on the connection's lane: before the first read, or in a session between two reads.
+    // MARK: On the connection's lane
+
+    /// Takes the partitions of a fetch from now on.
+    func begin(_ operation: FetchOperation, _ terms: FetchTerms, isFirstRead: Bool) {
+        self.operation = operation
+        self.terms = terms
+        self.isFirstRead = isFirstRead
+    }
+
+    /// Adds a partition: before the first read, or in a session between two reads.
     func add(_ item: FetchItem) { items.append(item) }
 
-    /// Reads the partitions. If they have fewer bytes than `fetch.min.bytes`, they are read again when one of
-    /// them has more.
-    /// - Parameter mayWait: whether there will be another look.
-    func read(mayWait: Bool) -> FetchYield {
+    /// Has the owner read the partitions, and tell the operation what it has found. If they have fewer bytes
+    /// than `fetch.min.bytes`, the operation is woken when one of them has more.
+    /// - Parameter mayWait: whether there will be another read.
+    func read(mayWait: Bool) {
+        self.mayWait = mayWait
+        if owner === home {
+            readAll()
+            return report()
+        }
+        if owner.core.lane.submit(from: home.core.lane, mayVisit: true, { [self] in readAway() }) { return }
+        // The owner's lane takes nothing more: it has stopped.
+        for item in items { item.take(FetchAnswer(.notLeaderOrFollower)) }
+        operation?.finishReading(FetchYield(isUrgent: true))
+    }
+
+    private func report() { operation?.finishReading(yield) }
+
+    /// News that was on its way when a fetch ended wakes the next for nothing, which costs that one a read.
+    private func wake() { operation?.wake() }
+
+    /// Leaves the group to a later fetch. No read is under way.
+    func retire() {
+        firstPart.add(items.count, ordering: .relaxed)
+        operation = nil
+        items.clearForReuse()
+        home.memory.fetchGroups[laneIndex].keep(
+            self, byteCount: Self.memoryByteCount + items.reservedByteCount)
+    }
+
+    // MARK: On the owner's lane
+
+    private func readAway() {
+        owner.quotas.count(for: operation?.context.caller, readAll)
+        _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in report() }
+    }
+
+    private func readAll() {
         var yield = FetchYield()
-        for item in items {
-            let left = operation.terms.maximumByteCount - yield.byteCount
+        for (index, item) in items.enumerated() where !isUnchanged(item, index) {
+            let left = terms.maximumByteCount - yield.byteCount
             do throws(ReplicaError) {
                 try read(item, left: left, isFirst: yield.byteCount == 0)
             } catch {
-                item.answer = FetchAnswer(ErrorMapping.code(error))
+                item.take(FetchAnswer(ErrorMapping.code(error)))
                 item.reason = "\(error)"
                 if case .log(_, .offsetOutOfRange(_, let start, _)) = error {
                     item.answer.logStartOffset = start
@@ -60,77 +121,75 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
             }
             yield.add(item)
         }
+        self.yield = yield
         isFirstRead = false
-        if mayWait && !yield.isUrgent && yield.byteCount < operation.terms.minimumByteCount { register() }
-        return yield
+        if mayWait && !yield.isUrgent && yield.byteCount < terms.minimumByteCount { register() }
     }
 
-    /// The owner's lane takes nothing more: it has stopped.
-    func refuse() -> FetchYield {
-        for item in items { item.answer = FetchAnswer(.notLeaderOrFollower) }
-        return FetchYield(isUrgent: true)
+    /// Whether a consumer had all records of the partition at the last read, and has waited there since.
+    @inline(__always)
+    private func isUnchanged(_ item: FetchItem, _ index: Int) -> Bool {
+        !isFirstRead && terms.replica == nil && watched.firstPart == firstPart.load(ordering: .relaxed)
+            && index < watched.items.count && watched.items[index] && isComplete(item, nil)
     }
-
-    // The answer is built in its place, and the terms are read in theirs: copies of either cost more than
-    // the read.
 
     private func read(_ item: FetchItem, left: Int, isFirst: Bool) throws(ReplicaError) {
-        let isFollower = operation.terms.replica != nil
-        let replica = try replica(item.part.topicPartition, leaderEpoch: item.part.leaderEpoch)
-        if item.part.topicID != .none && replica.topicID != item.part.topicID {
-            item.answer = FetchAnswer(.inconsistentTopicID)
+        let isFollower = terms.replica != nil
+        let replica = try replica(item.topicPartition, leaderEpoch: item.asked.leaderEpoch)
+        if item.topicID != .none && replica.topicID != item.topicID {
+            item.take(FetchAnswer(.inconsistentTopicID))
             return
         }
         let leader = replica as? LeaderReplica
-        if let leader, let answer = try answerWithoutRecords(item.part, leader) {
-            item.answer = answer
+        if let leader, let answer = try answerWithoutRecords(item.asked, leader) {
+            item.take(answer)
             return
         }
         if !isFollower,
             let diverging = replica.divergence(
-                from: item.part.fetchOffset, lastFetchedEpoch: item.part.lastFetchedEpoch)
+                from: item.asked.fetchOffset, lastFetchedEpoch: item.asked.lastFetchedEpoch)
         {
-            item.answer = FetchAnswer(diverging, replica.log)
+            item.take(FetchAnswer(diverging, replica.log))
             return
         }
-        let limit = max(0, min(item.part.byteLimit, left))
-        item.answer.take(
+        let limit = max(0, min(Int(item.asked.maxBytes), left))
+        item.take(
             try replica.read(
-                from: item.part.fetchOffset, maximumByteCount: limit, limit: operation.terms.isolation))
+                from: item.asked.fetchOffset, maximumByteCount: limit, limit: terms.isolation))
         if let part = item.sessionPart, item.answer.byteCount == 0, isComplete(item, leader) {
             item.answer.isComplete = true
             wait(part, at: replica)
         }
-        item.answer.isCrowdedOut = !isFirst && limit < item.part.byteLimit
+        item.answer.isCrowdedOut = !isFirst && limit < Int(item.asked.maxBytes)
         // A batch is sent whole, but only the first of an answer may be larger than what was allowed.
-        if !isFirst && item.answer.byteCount > limit { item.answer.dropRecords() }
+        if !isFirst && item.answer.byteCount > limit { item.dropRecords() }
         item.answer.topicNumber = replica.topicNumber
-        if operation.terms.wantsAborted {
-            item.answer.abortedTransactions = try aborted(item.part, item.answer, replica.log)
+        if terms.wantsAborted {
+            item.abortedTransactions = try aborted(item, replica.log)
         }
         guard isFollower, let leader else { return }
         item.answer.isThrottled = leader.assignment.isThrottledAsLeader
         // Woken without new records: others were deleted, which the follower is to do too.
         item.answer.hasDeletion =
-            !isFirstRead && item.part.logStartOffset >= .zero
-            && item.part.logStartOffset < item.answer.logStartOffset
+            !isFirstRead && item.asked.logStartOffset >= .zero
+            && item.asked.logStartOffset < item.answer.logStartOffset
     }
 
     /// See `FetchAnswer.isComplete`.
     private func isComplete(_ item: FetchItem, _ leader: LeaderReplica?) -> Bool {
-        let end = operation.terms.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark
-        guard item.part.fetchOffset == end else { return false }
-        guard let follower = operation.terms.replica, let leader else { return true }
+        let end = terms.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark
+        guard item.asked.fetchOffset == end else { return false }
+        guard let follower = terms.replica, let leader else { return true }
         return end == leader.log.writtenEndOffset && leader.hasAllInSync(follower: follower.nodeID)
     }
 
     /// What the leader answers without looking for records; nil if it has to look.
     private func answerWithoutRecords(
-        _ part: FetchPart, _ leader: LeaderReplica
+        _ part: FlatFetchRequest.Partition, _ leader: LeaderReplica
     ) throws(ReplicaError) -> FetchAnswer? {
         let core = owner.core
-        guard let follower = operation.terms.replica else {
-            guard let consumer = operation.terms.consumer,
+        guard let follower = terms.replica else {
+            guard let consumer = terms.consumer,
                 let preferred = core.preferredReplica(of: leader, for: consumer, from: part.fetchOffset)
             else { return nil }
             var answer = FetchAnswer(leader.log)
@@ -143,7 +202,7 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
             : leader.divergence(from: part.fetchOffset, lastFetchedEpoch: part.lastFetchedEpoch)
         if let diverging { return FetchAnswer(diverging, leader.log) }
         // A follower that only reports its progress.
-        if part.byteLimit == 0 { return FetchAnswer(leader.log) }
+        if part.maxBytes == 0 { return FetchAnswer(leader.log) }
         guard leader.isThrottled(follower: follower.nodeID),
             let pause = core.replicas.throttles.leader.pause(now: core.monotonicTime)
         else { return nil }
@@ -156,12 +215,13 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
     private func replica(
         _ partition: TopicPartition, leaderEpoch: LeaderEpoch
     ) throws(ReplicaError) -> any ReadableReplica {
-        operation.terms.consumer == nil
-            ? try owner.core.leader(of: partition, leaderEpoch: leaderEpoch)
-            : try owner.core.replica(of: partition, leaderEpoch: leaderEpoch)
+        terms.mayReadFollowers
+            ? try owner.core.replica(of: partition, leaderEpoch: leaderEpoch)
+            : try owner.core.leader(of: partition, leaderEpoch: leaderEpoch)
     }
 
-    private func progress(_ part: FetchPart, _ replica: FetchingReplica) -> FollowerProgress {
+    private func progress(_ part: FlatFetchRequest.Partition, _ replica: FetchingReplica) -> FollowerProgress
+    {
         FollowerProgress(
             nodeID: replica.nodeID, brokerEpoch: replica.brokerEpoch, fetchOffset: part.fetchOffset,
             syncedEndOffset: part.syncedEndOffset, logStartOffset: part.logStartOffset,
@@ -169,47 +229,46 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
     }
 
     private func aborted(
-        _ part: FetchPart, _ answer: FetchAnswer, _ log: PartitionLog
+        _ item: FetchItem, _ log: PartitionLog
     ) throws(ReplicaError) -> [FetchResponse.AbortedTransaction] {
-        guard let slice = answer.slice else { return [] }
+        guard let slice = item.slice else { return [] }
         do throws(LogError) {
-            return try log.abortedTransactions(from: part.fetchOffset, upTo: slice.nextOffset).map {
+            return try log.abortedTransactions(from: item.asked.fetchOffset, upTo: slice.nextOffset).map {
                 FetchResponse.AbortedTransaction(producerID: $0.producerID, firstOffset: $0.firstOffset)
             }
         } catch {
-            throw .log(part.topicPartition, error)
+            throw .log(item.topicPartition, error)
         }
     }
 
     private func register() {
-        for (index, item) in items.enumerated() where !item.isWatched && !item.answer.isComplete {
-            guard let replica = try? replica(item.part.topicPartition, leaderEpoch: .none) else { continue }
+        let first = firstPart.load(ordering: .relaxed)
+        if watched.firstPart != first {
+            watched.firstPart = first
+            watched.items.clearForReuse()
+        }
+        while watched.items.count < items.count { watched.items.append(false) }
+        for (index, item) in items.enumerated() where !watched.items[index] && !item.answer.isComplete {
+            guard let replica = try? replica(item.topicPartition, leaderEpoch: .none) else { continue }
             if let part = item.sessionPart {
                 wait(part, at: replica)
             } else {
-                item.isWatched = true
-                replica.wait(self, part: index, limit: operation.terms.isolation)
+                watched.items[index] = true
+                replica.wait(self, part: first + index, limit: terms.isolation)
             }
         }
     }
 
     private func wait(_ part: FetchSessionPart, at replica: any ReadableReplica) {
-        part.wait(
-            at: replica, limit: operation.terms.isolation, on: owner.core.lane,
-            for: operation.context.core.lane)
+        part.wait(at: replica, limit: terms.isolation, on: owner.core.lane, for: home.core.lane)
     }
+
+    func isFinished(part: Int) -> Bool { part < firstPart.load(ordering: .relaxed) }
 
     func partitionAdvanced(part: Int) {
-        items[part].isWatched = false
-        if isFinished { return }
-        let home = operation.context.broker
-        if home === owner { return operation.wake() }
-        _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in operation.wake() }
+        // The part is not finished, so `register` has seen no later fetch than its own.
+        watched.items[part - watched.firstPart] = false
+        if home === owner { return wake() }
+        _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in wake() }
     }
-
-    /// The fetch was answered. On the owner's lane.
-    func finish() { isFinished = true }
-
-    /// Whether any partition holds this.
-    var isWaiting: Bool { items.contains(where: \.isWatched) }
 }

@@ -8,37 +8,37 @@ internal import SystemIO
 internal import Transport
 
 /// A fetch request: read on the lanes that own its partitions, parked while there is too little, answered
-/// once. On the connection's lane.
+/// once. On the connection's lane. Serves one fetch after the other, see `RequestMemory`.
 ///
 /// | state | what happens next |
 /// | --- | --- |
 /// | reading | all lanes have read: answered, or waiting |
 /// | waiting | a partition has more, or time is up: reading |
 /// | idle | time was up, but a follower would hear nothing: waits on, until the same happens |
-/// | answered | nothing |
+/// | answered | the next fetch begins |
 final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     // @unchecked: carried through other lanes, touched on the connection's.
 
     private enum State { case reading, waiting, idle, answered }
 
-    let context: RequestContext
+    /// About the memory that one takes without its lists.
+    private static let memoryByteCount = 256
+
+    private let broker: BrokerLane
+    /// Nil between fetches.
+    private var current: RequestContext?
     /// Nil without one.
-    private let session: FetchSession?
-    /// Only what changed is told.
-    private let isIncremental: Bool
-    let terms: FetchTerms
-    private let waitMilliseconds: Int64
+    private var session: FetchSession?
+    private var terms = FetchTerms()
     /// In a session: its active partitions, in the same order.
     private var items: [FetchItem] = []
     private var groups: [FetchGroup] = []
-    /// Those of other lanes that partitions may hold.
-    private var awaitedGroups: [FetchGroup] = []
     private var pendingGroupCount = 0
     /// Of the lanes that have read.
     private var yield = FetchYield()
-    private var state = State.reading
+    private var state = State.answered
     private var timer: TimerID?
-    private var isTimeUp: Bool
+    private var isTimeUp = false
     /// Reads again when the throttle allows more.
     private var throttleTimer: TimerID?
     /// The connection knows that this waits.
@@ -48,53 +48,55 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     /// A fetch is idle once at most.
     private var hasBeenIdle = false
     /// Whether the lanes have been asked to read.
-    private(set) var hasRead = false
+    private var hasRead = false
     /// When it began to wait.
     private var waitStart: UInt64?
 
-    /// - Parameter isIncremental: false for the first fetch of a session, and without one.
-    init(
-        _ context: RequestContext, _ terms: FetchTerms, waitMilliseconds: Int64, session: FetchSession?,
-        isIncremental: Bool
-    ) {
-        self.context = context
+    init(_ broker: BrokerLane) { self.broker = broker }
+
+    var context: RequestContext {
+        guard let current else { invariantFailed("a fetch operation is used between two fetches") }
+        return current
+    }
+
+    /// Takes up a fetch. Without a session its partitions are added next; then it is started.
+    func begin(_ context: RequestContext, _ terms: FetchTerms, session: FetchSession?) {
+        current = context
         self.terms = terms
-        self.waitMilliseconds = waitMilliseconds
         self.session = session
-        self.isIncremental = isIncremental
-        isTimeUp = waitMilliseconds <= 0
+        isTimeUp = terms.waitMilliseconds <= 0
+        (isHeld, hasBeenIdle, hasRead, waitStart) = (false, false, false, nil)
     }
 
-    /// - Parameter parts: what to read without a session.
-    func start(_ parts: [FetchPart]) {
-        if let session {
-            session.begin(self)
-            followSession()
-        } else {
-            let readable = terms.readable(parts.map(\.topic), context)
-            items.reserveCapacity(parts.count)
-            for part in parts { add(FetchItem(part, readable: readable), of: parts.count) }
-        }
-        if session?.count ?? parts.count == 0 { isTimeUp = true }
-        if !isTimeUp {
-            let lane = context.core.lane
-            timer = lane.schedule(at: lane.moment(afterMilliseconds: waitMilliseconds), self)
-        }
-        read()
-    }
-
-    /// - Parameter count: of all partitions that are known so far.
-    private func add(_ item: FetchItem, of count: Int) {
+    /// - Parameter readable: see `FetchTerms.readable`.
+    func add(_ part: FetchPart, of sessionPart: FetchSessionPart? = nil, readable: AllowedNames) {
+        let item = broker.memory.fetchItems.take() ?? FetchItem()
+        item.begin(part, of: sessionPart)
         items.append(item)
-        if item.isRefused {
+        if part.topic.isEmpty || !readable.contains(part.topic) {
+            item.answer.error = part.topic.isEmpty ? .unknownTopicID : .topicAuthorizationFailed
             isTimeUp = true
             return
         }
-        let lanes = context.broker.siblings
-        let owner = lanes.owner(of: item.part.topicPartition)
-        if let group = groups.first(where: { $0.owner === owner }) { return group.add(item) }
-        let share = count / lanes.placement.laneCount + 1
-        groups.append(FetchGroup(item, operation: self, owner: owner, expecting: share))
+        let lane = broker.placement.lane(of: part.topicPartition)
+        for group in groups where group.laneIndex == lane { return group.add(item) }
+        let group =
+            broker.memory.fetchGroups[lane].take()
+            ?? FetchGroup(home: broker, owner: broker.siblings.all[lane])
+        group.begin(self, terms, isFirstRead: !hasRead)
+        group.add(item)
+        groups.append(group)
+    }
+
+    func start() {
+        session?.begin(self)
+        followSession()
+        if session?.count ?? items.count == 0 { isTimeUp = true }
+        if !isTimeUp {
+            let lane = broker.core.lane
+            timer = lane.schedule(at: lane.moment(afterMilliseconds: terms.waitMilliseconds), self)
+        }
+        read()
     }
 
     /// Adds the partitions that have become active in the session. Before each read, which takes in all
@@ -106,8 +108,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let added = active[items.count...]
         if added.isEmpty { return }
         let readable = terms.readable(added.map(\.part.topic), context)
-        if items.isEmpty { items.reserveCapacity(active.count) }
-        for part in added { add(FetchItem(part.part, of: part, readable: readable), of: active.count) }
+        for part in added { add(part.part, of: part, readable: readable) }
     }
 
     // MARK: Reading
@@ -121,30 +122,18 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let mayWait = !isTimeUp || mayOutlastTime
         pendingGroupCount = groups.count + 1
         yield = FetchYield()
-        for group in groups where group.owner !== context.broker {
-            let isSent = group.owner.core.lane.submit(from: context.core.lane, mayVisit: true) { [self] in
-                let began = group.owner.quotas.beginWork()
-                let found = group.read(mayWait: mayWait)
-                group.owner.quotas.endWork(began, context.caller)
-                let waits = group.isWaiting
-                _ = context.core.lane.submit(from: group.owner.core.lane, mayVisit: true) { [self] in
-                    if waits { awaitedGroups.append(group) }
-                    finishReading(found)
-                }
-            }
-            if !isSent { finishReading(group.refuse()) }
-        }
-        for group in groups where group.owner === context.broker {
-            finishReading(group.read(mayWait: mayWait))
-        }
+        // Other lanes first, which then read while this one does.
+        for group in groups where group.laneIndex != broker.index { group.read(mayWait: mayWait) }
+        for group in groups where group.laneIndex == broker.index { group.read(mayWait: mayWait) }
         finishReading(FetchYield())
     }
 
-    private func finishReading(_ found: FetchYield) {
+    /// A lane has read its partitions.
+    func finishReading(_ found: FetchYield) {
         yield.add(found)
         pendingGroupCount -= 1
-        if pendingGroupCount > 0 || state == .answered { return }
-        if context.connection.isClosed { return end() }
+        if pendingGroupCount > 0 { return }
+        if context.connection.isClosed { return abandon() }
         if yield.isUrgent || isTimeUp || yield.byteCount >= terms.minimumByteCount {
             if mayIdle { beginIdling() } else { answer() }
             return
@@ -152,10 +141,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         state = .waiting
         if !isHeld {
             isHeld = true
-            waitStart = context.core.lane.now
-            context.ticket.hold(self, byteCount: items.count * Self.partByteCount)
+            waitStart = broker.core.lane.now
+            context.ticket.hold(self, byteCount: items.count * FetchItem.memoryByteCount)
         }
-        if isWoken { context.broker.noteWoken(self) }
+        if isWoken { broker.noteWoken(self) }
         waitForThrottle()
     }
 
@@ -168,26 +157,26 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     /// Whether time is up for a follower in sync that has everything and knows it.
     private var mayIdle: Bool {
-        isIncremental && mayOutlastTime && !isWoken && !yield.isUrgent
+        terms.isIncremental && mayOutlastTime && !isWoken && !yield.isUrgent
             && items.allSatisfy { $0.answer.isComplete && $0.sessionPart?.knows($0.answer) == true }
     }
 
     private func beginIdling() {
         state = .idle
         hasBeenIdle = true
-        let lane = context.core.lane
+        let lane = broker.core.lane
         timer = lane.schedule(at: lane.moment(afterMilliseconds: idleMilliseconds), self)
-        context.broker.idleFetches.append(self)
+        broker.idleFetches.append(self)
     }
 
     private func leaveIdle() {
-        if state == .idle { context.broker.idleFetches.removeAll { $0 === self } }
+        if state == .idle { broker.idleFetches.removeAll { $0 === self } }
     }
 
     /// A follower gives up a fetch after `replica.socket.timeout.ms` beyond the time that it may wait.
     private var idleMilliseconds: Int64 {
-        let patience = Int64(context.core.settings[BrokerSettings.replicaSocketMilliseconds])
-        return min(waitMilliseconds * Self.idleFactor, patience / 3)
+        let patience = Int64(broker.core.settings[BrokerSettings.replicaSocketMilliseconds])
+        return min(terms.waitMilliseconds * Self.idleFactor, patience / 3)
     }
 
     /// Times as long as a fetch may wait where something has happened.
@@ -204,19 +193,16 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             let pause = items.lazy.compactMap(\.answer.throttlePause).min()
         else { return }
         let milliseconds = pause.wholeMilliseconds + 1
-        throttleTimer = context.core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
+        throttleTimer = broker.core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
             self?.throttleTimer = nil
             self?.wake()
         }
     }
 
-    /// About what a partition takes of memory while a fetch waits for it.
-    private static let partByteCount = 256
-
     /// Nobody waits any more, whatever time the client had given itself.
     func connectionEnded() {
         // What the lanes are reading comes back to a connection that is closed.
-        if state == .waiting || state == .idle { end() }
+        if state == .waiting || state == .idle { abandon() }
     }
 
     /// A partition may have more to read.
@@ -225,7 +211,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         isWoken = true
         // While the lanes read, the news may be in what they find or not: they are asked again if it is not
         // enough.
-        if state == .waiting || state == .idle { context.broker.noteWoken(self) }
+        if state == .waiting || state == .idle { broker.noteWoken(self) }
     }
 
     /// The session tells this fetch of no more news: it has a later one, or is gone.
@@ -237,9 +223,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     func readAgain() {
         guard state == .waiting || state == .idle else { return }
-        let began = context.broker.quotas.beginWork()
-        read()
-        context.broker.quotas.endWork(began, context.caller)
+        broker.quotas.count(for: context.caller, read)
     }
 
     func timerFired(_ tag: UInt64) {
@@ -256,94 +240,36 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     // MARK: The answer
 
+    private func answer() {
+        let (context, isCurrent) = (context, session?.fetch === self)
+        end()
+        if let waitStart { broker.core.metrics.noteWait(.records, from: waitStart, to: broker.core.lane.now) }
+        if yield.byteCount > terms.maximumByteCount { trim() }
+        broker.fetchResponder.respond(with: items, to: context, terms, session, isCurrent: isCurrent)
+        retire()
+    }
+
+    private func abandon() {
+        end()
+        retire()
+    }
+
     private func end() {
         leaveIdle()
         state = .answered
         session?.end(self)
-        if let timer { context.core.lane.cancel(timer) }
-        timer = nil
-        if let throttleTimer { context.core.lane.cancel(throttleTimer) }
-        throttleTimer = nil
-        for group in groups where group.owner === context.broker { group.finish() }
-        for group in awaitedGroups { group.owner.perform(from: context.broker) { _ in group.finish() } }
-        groups = []
-        awaitedGroups = []
+        if let timer = timer.take() { broker.core.lane.cancel(timer) }
+        if let throttleTimer = throttleTimer.take() { broker.core.lane.cancel(throttleTimer) }
     }
 
-    private func answer() {
-        let isCurrent = session?.fetch === self
-        end()
-        if yield.byteCount > terms.maximumByteCount { trim() }
-        countThrottled()
-        let metrics = context.core.metrics
-        if let waitStart { metrics.noteWait(.records, from: waitStart, to: context.core.lane.now) }
-        if context.broker.quotas.isActive, terms.replica == nil {
-            let pause = context.broker.quotas.pause(
-                context.caller, fetchedByteCount: items.reduce(0) { $0 + $1.answer.byteCount },
-                now: context.core.lane.now)
-            if pause > 0 { return answerNothing(pausing: pause) }
-        }
-        var regions: [FileRegion] = []
-        if yield.byteCount > 0 { regions.reserveCapacity(items.count) }
-        var response = FetchedPartitions(sessionID: session?.id ?? 0)
-        response.partitions.reserveCapacity(items.count)
-        var hints = LeaderHints(context, since: 16)
-        for item in items {
-            let error = item.answer.error
-            if error != .none {
-                log(item)
-                metrics.noteErrors(context.ticket.kind, [error])
-                context.span?.noteErrors([error])
-            }
-            context.span?.noteTopic(item.part.topic)
-            if item.sessionPart?.takeNews(item) == false && isIncremental { continue }
-            var told = FetchedPartitions.Partition(
-                topic: item.part.topic, topicID: item.part.topicID, index: item.part.partition)
-            item.answer.fill(&told)
-            if let slice = item.answer.slice {
-                told.token = regions.count
-                told.byteCount = slice.byteCount
-                note(slice, from: item.part.fetchOffset, item.answer.topicNumber)
-                regions.append(
-                    FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
-            }
-            if error != .none, let leader = hints.leader(of: item.part.topicPartition, after: error) {
-                told.currentLeader = .init(leaderID: leader.leader, leaderEpoch: leader.leaderEpoch)
-            }
-            response.partitions.append(told)
-        }
-        session?.lastUsed = context.core.lane.now
-        if isCurrent { session?.noteResponse(items) }
-        response.nodeEndpoints = hints.endpoints.map {
-            .init(nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
-        }
-        context.respond(response, regions: regions)
-    }
-
-    /// Counts records on their way out.
-    private func note(_ slice: LogSlice, from offset: Offset, _ topic: Int) {
-        if terms.replica != nil {
-            return context.core.metrics.noteReplicated(sentByteCount: slice.byteCount)
-        }
-        context.core.metrics.noteFetch(
-            topic: topic, recordCount: Int(slice.nextOffset - max(offset, slice.firstOffset)),
-            byteCount: slice.byteCount)
-    }
-
-    /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A
-    /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
-    private func answerNothing(pausing milliseconds: Int64) {
-        if let session, !isIncremental { context.broker.fetchSessions.remove(session.id) }
-        let id = isIncremental ? session?.id ?? 0 : 0
-        context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
-    }
-
-    /// Counts what followers get of throttled partitions, also those that are in sync.
-    private func countThrottled() {
-        if terms.replica == nil { return }
-        let byteCount = items.reduce(0) { $0 + ($1.answer.isThrottled ? $1.answer.byteCount : 0) }
-        let core = context.core
-        if byteCount > 0 { core.replicas.throttles.leader.record(byteCount, now: core.monotonicTime) }
+    /// Leaves all objects to later fetches.
+    private func retire() {
+        let memory = broker.memory
+        while let group = groups.popLast() { group.retire() }
+        while let item = items.popLast() { item.retire(memory) }
+        session = nil
+        current.take()?.retire()
+        memory.fetchOperations.keep(self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
 
     /// Lanes that read side by side may have found more than was asked for together.
@@ -354,25 +280,11 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             let byteCount = item.answer.byteCount
             if byteCount == 0 { continue }
             if byteCount > left && !isFirst {
-                item.answer.dropRecords()
-                if item.answer.abortedTransactions != nil { item.answer.abortedTransactions = [] }
+                item.dropRecords()
             } else {
                 left -= byteCount
                 isFirst = false
             }
         }
-    }
-
-    private func log(_ item: FetchItem) {
-        let (part, answer) = (item.part, item.answer)
-        if context.isLeaderProbe(answer.error) { return }
-        context.logRefusal(
-            "fetch refused", ErrorMapping.fetchLogLevel(answer.error, isFollower: terms.replica != nil),
-            [
-                LogField(
-                    "partition",
-                    part.topic.isEmpty ? "\(part.topicID)-\(part.partition)" : "\(part.topicPartition)"),
-                LogField("error", answer.error), LogField("reason", item.reason ?? answer.error.message),
-            ])
     }
 }

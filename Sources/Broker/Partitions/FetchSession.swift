@@ -54,7 +54,7 @@ final class FetchSession {
     static func key(_ part: FetchPart, usesTopicIDs: Bool) -> FetchSessionKey {
         FetchSessionKey(
             topic: usesTopicIDs ? "" : part.topic, topicID: usesTopicIDs ? part.topicID : .none,
-            partition: part.partition)
+            partition: part.asked.index)
     }
 
     /// The epoch after one: 1 follows the largest, as 0 begins a session.

@@ -38,8 +38,7 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
     // MARK: What the client knows
 
     /// Whether the client knows the offsets in `answer`.
-    @inline(__always)
-    func knows(_ answer: borrowing FetchAnswer) -> Bool {
+    func knows(_ answer: FetchAnswer) -> Bool {
         highWatermark == answer.highWatermark && logStartOffset == answer.logStartOffset
     }
 
@@ -62,7 +61,7 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
         replica.wait(self, part: 0, limit: limit)
     }
 
-    var isFinished: Bool { hasLeft.load(ordering: .relaxed) }
+    func isFinished(part: Int) -> Bool { hasLeft.load(ordering: .relaxed) }
 
     func partitionAdvanced(part: Int) {
         guard let (owner, home) = route.take() else { return }

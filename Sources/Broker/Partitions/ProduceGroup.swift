@@ -1,3 +1,4 @@
+internal import Base
 internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
@@ -8,14 +9,22 @@ internal import SystemIO
 /// The parts of a produce request that belong to one lane: appended there, and waited for there.
 final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     // @unchecked: goes to the owner's lane with `start` and comes back with `ProduceOperation.finish`;
-    // between the two only the owner's lane touches it, but for what is the operation's.
+    // between the two only the owner's lane touches it, but for what is the operation's. That lane must not
+    // touch it after `report`: it may serve the next request by then.
 
+    /// About the memory that one takes without its parts.
+    private static let memoryByteCount = 160
+
+    /// The lane of the connection.
+    private let home: BrokerLane
     let owner: BrokerLane
     /// The operation's: its group for another lane.
     var next: ProduceGroup?
-    private let operation: ProduceOperation
+    /// Nil between requests.
+    private var operation: ProduceOperation?
+    private var terms = ProduceTerms()
     /// In the order of the request.
-    private var parts: ContiguousArray<ProducePart> = []
+    private var parts: [ProducePart] = []
     private var waitingCount = 0
     private var isCancelled = false
     /// Where `takeAnswer` goes on.
@@ -27,11 +36,27 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     private(set) var appendTime: UInt64 = 0
     private(set) var storeTime: UInt64?
 
-    /// - Parameter count: at most so many parts follow.
-    init(operation: ProduceOperation, owner: BrokerLane, expecting count: Int) {
-        self.operation = operation
+    init(home: BrokerLane, owner: BrokerLane) {
+        self.home = home
         self.owner = owner
-        parts.reserveCapacity(count)
+    }
+
+    /// Takes the parts of a request from now on.
+    func begin(_ operation: ProduceOperation, _ terms: ProduceTerms) {
+        self.operation = operation
+        self.terms = terms
+        nextAnswer = 0
+        isFinished = false
+        storeTime = nil
+    }
+
+    /// Leaves the finished group to a later request. On the operation's lane.
+    func retire() {
+        operation = nil
+        next = nil
+        parts.clearForReuse()
+        home.memory.produceGroups[owner.index].keep(
+            self, byteCount: Self.memoryByteCount + parts.reservedByteCount)
     }
 
     /// - Parameter refusal: why the batch is not appended.
@@ -44,23 +69,22 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     /// Appends all parts, here or on the owner's lane.
     /// - Returns: false when that has ended, as the node stops; the parts are answered so.
     func start() -> Bool {
-        if owner === operation.context.broker {
+        if owner === home {
             run()
             return true
         }
-        let home = operation.context.core.lane
         // What the coordinator of a transaction is asked takes its time.
-        let isShort = operation.transactionalID.isEmpty
-        if owner.core.lane.submit(from: home, mayVisit: isShort, { [self] in runAway() }) { return true }
+        let isShort = terms.transactionalID.isEmpty
+        if owner.core.lane.submit(from: home.core.lane, mayVisit: isShort, { [self] in runAway() }) {
+            return true
+        }
         for index in parts.indices { parts[index].take(ProduceAnswer(.notLeaderOrFollower)) }
         return false
     }
 
     private func runAway() {
-        let began = owner.quotas.beginWork()
         owner.logLane.isQueueAway = owner.core.lane.isVisited
-        run()
-        owner.quotas.endWork(began, operation.context.caller)
+        owner.quotas.count(for: operation?.context.caller, run)
     }
 
     private func run() {
@@ -91,11 +115,11 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
             if let header = Self.transactionalHeader(of: records) {
                 return confirm(records, header, index, leader)
             }
-            if operation.context.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
+            if terms.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
                 return parts[index].take(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
-            if operation.isStreamed { owner.pacer.noteStreamedAppend() }
-            try append(records, index, leader, AppendTerms(mayDelaySync: operation.isStreamed))
+            if terms.isStreamed { owner.pacer.noteStreamedAppend() }
+            try append(records, index, leader, AppendTerms(mayDelaySync: terms.isStreamed))
         } catch {
             fail(index, error, records)
         }
@@ -111,10 +135,10 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
         "zstd needs version 7 of Produce; update the client, or use another codec"
 
     private func append(
-        _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ terms: AppendTerms
+        _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendTerms: AppendTerms
     ) throws(ReplicaError) {
         let appended = try leader.append(
-            records, acks: operation.acks, terms: terms, waiter: self, part: index)
+            records, acks: terms.acks, terms: appendTerms, waiter: self, part: index)
         parts[index].take(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
@@ -141,15 +165,14 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     /// - Returns: false if the client has to find the leader itself: there is none, or the client could not
     ///   be told of it.
     private func forward(_ records: BufferSlice?, _ index: Int) -> Bool {
-        let context = operation.context
-        guard let records, operation.acks != .none, context.version >= ProduceOperation.hintVersion,
-            context.caller.nodeID == nil
+        guard let records, terms.acks != .none, terms.version >= ProduceOperation.hintVersion,
+            operation?.context.caller.nodeID == nil
         else { return false }
         waitingCount += 1
         let forwarded = ForwardedRecords(
-            partition: parts[index].partition, records: records, acks: operation.acks,
-            transactionalID: operation.transactionalID, version: context.version,
-            milliseconds: operation.timeoutMilliseconds)
+            partition: parts[index].partition, records: records, acks: terms.acks,
+            transactionalID: terms.transactionalID, version: terms.version,
+            milliseconds: terms.timeoutMilliseconds)
         let isSent = owner.handover.forward(forwarded) { [self] answer in
             parts[index].take(answer)
             finishOne()
@@ -172,10 +195,10 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     ) {
         let partition = parts[index].partition
         let append = TransactionalAppend(
-            partition: partition, transactionalID: operation.transactionalID,
+            partition: partition, transactionalID: terms.transactionalID,
             producer: CoordinatorProducer(id: header.producerID, epoch: header.producerEpoch),
             sequence: header.baseSequence,
-            speech: TransactionSpeech(produceVersion: operation.context.version))
+            speech: TransactionSpeech(produceVersion: terms.version))
         waitingCount += 1
         owner.verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
@@ -206,14 +229,15 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     }
 
     private func report() {
-        let home = operation.context.broker
-        if home === owner { return operation.finish(self) }
-        _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in operation.finish(self) }
+        if home === owner { return finish() }
+        _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in finish() }
     }
+
+    private func finish() { operation?.finish(self) }
 
     /// Nobody waits any more. On the operation's lane.
     func abandon() {
-        owner.perform(from: operation.context.broker) { [self] _ in cancel() }
+        owner.perform(from: home) { [self] _ in cancel() }
     }
 
     private func cancel() {

@@ -10,39 +10,50 @@ internal import Transport
 /// A produce request: split by the lanes that own its partitions, and answered when all of them have. On the
 /// connection's lane.
 ///
-/// Small producers send one batch a request, so this is made for one partition, with few allocations, and
-/// serves any number.
+/// Serves one request after the other, see `RequestMemory`.
 final class ProduceOperation: TimerHandler, @unchecked Sendable {
     // @unchecked: carried through other lanes, touched on the connection's.
 
     /// From which responses have room for new leaders.
     static let hintVersion: Int16 = 10
+    /// About the memory that one takes without its lists.
+    private static let memoryByteCount = 192
 
-    let context: RequestContext
-    let acks: RequiredAcks
-    let timeoutMilliseconds: Int64
-    private let topics: [ProduceRequest.TopicProduceData]
-    /// Batches of all topics.
-    private let partCount: Int
-    /// Of a producer with transactions; empty otherwise.
-    let transactionalID: String
-    /// Whether the request is large, and its producer goes on without waiting for a sync.
-    let isStreamed: Bool
+    private let broker: BrokerLane
+    /// Read into before `start`.
+    var request = FlatProduceRequest()
+    /// Nil between requests.
+    private var current: RequestContext?
+    private var terms = ProduceTerms()
     private var groups = ProduceGroups()
     private var pendingGroupCount = 0
     private var timer: TimerID?
     private var isAnswered = false
 
-    init(_ request: ProduceRequest, _ context: RequestContext, acks: RequiredAcks) {
-        self.context = context
-        self.acks = acks
-        timeoutMilliseconds = Int64(request.timeoutMilliseconds)
-        topics = request.topicData
-        partCount = topics.reduce(0) { $0 + $1.partitionData.count }
-        transactionalID = request.transactionalID ?? ""
-        isStreamed =
-            context.byteCount >= StreamDelay.requestByteCount
-            && (acks != .all || Self.hasRoomInWindow(context.connection))
+    init(_ broker: BrokerLane) { self.broker = broker }
+
+    var context: RequestContext {
+        guard let current else { invariantFailed("a produce operation is used between two requests") }
+        return current
+    }
+
+    /// - Parameter frame: holds the batches, which are handed on without a copy.
+    func start(_ context: RequestContext, _ frame: BufferSlice, acks: RequiredAcks) {
+        current = context
+        isAnswered = false
+        terms = ProduceTerms(
+            acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
+            transactionalID: request.transactionalID ?? "",
+            isStreamed: context.byteCount >= StreamDelay.requestByteCount
+                && (acks != .all || Self.hasRoomInWindow(context.connection)))
+        split(frame, context)
+        if pendingGroupCount == 0 { return answer() }
+        // Groups of this lane may be done at once, the last of them with an answer.
+        for group in groups where !group.start() { finish(group) }
+        if !isAnswered && acks == .all {
+            let lane = broker.core.lane
+            timer = lane.schedule(at: lane.moment(afterMilliseconds: terms.timeoutMilliseconds), self)
+        }
     }
 
     private static func hasRoomInWindow(_ connection: Connection) -> Bool {
@@ -50,36 +61,21 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return state?.producerWindow.hasRoom(inFlight: connection.requestsInFlight) ?? false
     }
 
-    /// - Parameter frame: holds the batches, which are handed on without a copy.
-    func start(_ frame: BufferSlice) {
-        split(frame)
-        if pendingGroupCount == 0 { return answer() }
-        // Groups of this lane may be done at once, the last of them with an answer.
-        for group in groups where !group.start() { finish(group) }
-        if !isAnswered && acks == .all {
-            let lane = context.core.lane
-            timer = lane.schedule(at: lane.moment(afterMilliseconds: timeoutMilliseconds), self)
-        }
-    }
-
     /// Gives each batch to the group of its partition's lane.
-    private func split(_ frame: BufferSlice) {
-        let isByID = context.version >= 13
-        var number = 0
-        for topic in topics {
-            let name =
-                isByID ? context.core.metadata.topics[topic.topicID]?.name ?? "" : topic.name
-            var refusal = Self.refusal(of: name, isByID: isByID)
-            if context.broker.isAuthorizing, !name.isEmpty, !context.allows(.write, .topic, name) {
+    private func split(_ frame: BufferSlice, _ context: RequestContext) {
+        let isByID = terms.version >= RequestedTopic.firstVersionWithID
+        for topic in request.topics {
+            var refusal = Self.refusal(of: topic.name, isByID: isByID)
+            if broker.isAuthorizing, !topic.name.isEmpty, !context.allows(.write, .topic, topic.name) {
                 refusal = ProduceAnswer(.topicAuthorizationFailed)
             }
-            for data in topic.partitionData {
-                let partition = TopicPartition(topic: name, partition: data.index)
-                group(of: partition, expecting: partCount - number).add(
+            for number in topic.partitions {
+                let batch = request.batches[number]
+                let partition = TopicPartition(topic: topic.name, partition: batch.partition)
+                group(of: partition).add(
                     ProducePart(
                         number: number, partition: partition, topicID: topic.topicID,
-                        records: slice(data.records, of: frame)), refusal: refusal)
-                number += 1
+                        records: slice(batch.records, of: frame)), refusal: refusal)
             }
         }
     }
@@ -91,17 +87,20 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return ProduceAnswer(.invalidTopicException, "the topic is written by the broker only")
     }
 
-    private func group(of partition: TopicPartition, expecting count: Int) -> ProduceGroup {
-        let lane = context.broker.placement.lane(of: partition)
+    private func group(of partition: TopicPartition) -> ProduceGroup {
+        let lane = broker.placement.lane(of: partition)
         for group in groups where group.owner.index == lane { return group }
-        let group = ProduceGroup(operation: self, owner: context.broker.siblings.all[lane], expecting: count)
+        let group =
+            broker.memory.produceGroups[lane].take()
+            ?? ProduceGroup(home: broker, owner: broker.siblings.all[lane])
+        group.begin(self, terms)
         groups.add(group)
         pendingGroupCount += 1
         return group
     }
 
-    private func slice(_ records: RecordBytes?, of frame: BufferSlice) -> BufferSlice? {
-        guard let range = records?.range else { return nil }
+    private func slice(_ range: Range<Int>?, of frame: BufferSlice) -> BufferSlice? {
+        guard let range else { return nil }
         let start = frame.range.lowerBound + range.lowerBound
         return BufferSlice(frame.buffer, start..<(start + range.count))
     }
@@ -127,29 +126,70 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     private func answer() {
         if isAnswered { return }
         isAnswered = true
-        if let timer { context.core.lane.cancel(timer) }
+        let (context, core) = (context, broker.core)
+        if let timer = timer.take() { core.lane.cancel(timer) }
         let waits = ProduceWaits(groups, arrival: context.arrival)
-        defer { if acks != .none { waits?.note(in: context.core.metrics) } }
-        if acks != .none && groups.allSatisfy(\.isAcknowledged) { return acknowledge() }
+        if !groups.allSatisfy(\.isAcknowledged) {
+            answerEach(context)
+        } else if terms.acks == .none {
+            context.completeWithoutResponse()
+        } else {
+            acknowledge(context)
+        }
+        if terms.acks != .none { waits?.note(in: core.metrics) }
+        retire(context)
+    }
+
+    /// Leaves all objects to later requests, unless time was up: other lanes may still work with them then.
+    private func retire(_ context: RequestContext) {
+        let used = exchange(&groups, with: ProduceGroups())
+        if pendingGroupCount > 0 { return }
+        for group in used { group.retire() }
+        current = nil
+        context.retire()
+        let listByteCount = request.topics.reservedByteCount + request.batches.reservedByteCount
+        broker.memory.produceOperations.keep(self, byteCount: Self.memoryByteCount + listByteCount)
+    }
+
+    /// All batches were appended where the client sent them.
+    private func acknowledge(_ context: RequestContext) {
+        // Taken out, because a response may cause further ones.
+        var appends = exchange(&broker.encoder.appends, with: [])
+        for number in request.batches.indices {
+            let answer = answer(of: number)
+            appends.append(
+                ProduceAcknowledgement.Append(
+                    partition: request.batches[number].partition, baseOffset: answer.baseOffset,
+                    logAppendTime: answer.logAppendTime, logStartOffset: answer.logStartOffset))
+        }
+        context.respond(ProduceAcknowledgement(request.topics, appends))
+        appends.clearForReuse()
+        broker.encoder.appends = appends
+    }
+
+    /// Some batches have failed, or were forwarded.
+    private func answerEach(_ context: RequestContext) {
         var firstFailure: (name: String, answer: ProduceAnswer)?
-        var number = 0
         var hints = LeaderHints(context, since: Self.hintVersion)
-        let responses = topics.map { topic in
+        let responses = request.topics.map { topic in
             ProduceResponse.TopicProduceResponse(
                 name: topic.name, topicID: topic.topicID,
-                partitionResponses: topic.partitionData.map { data in
+                partitionResponses: topic.partitions.map { number in
+                    let index = request.batches[number].partition
                     let answer = self.answer(of: number)
-                    number += 1
                     if answer.error != .none && firstFailure == nil {
-                        firstFailure = (Self.name(of: topic, data.index), answer)
+                        firstFailure = (Self.name(of: topic, index), answer)
                     }
-                    return answer.response(
-                        partition: data.index, leader: leader(of: topic, data.index, answer, &hints))
+                    let partition = TopicPartition(topic: topic.name, partition: index)
+                    // The leader is named unless the client knows it.
+                    let leader =
+                        answer.isForwarded
+                        ? hints.leader(of: partition) : hints.leader(of: partition, after: answer.error)
+                    return answer.response(partition: index, leader: leader)
                 })
         }
-        groups = ProduceGroups()
         if let firstFailure { log(firstFailure.name, firstFailure.answer) }
-        if acks == .none {
+        if terms.acks == .none {
             // There is no other way to say so: the client asks for metadata again when it connects.
             if firstFailure != nil {
                 context.connection.close(because: "a produce request without answer failed")
@@ -162,36 +202,6 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                 nodeEndpoints: hints.endpoints.map {
                     .init(nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
                 }))
-    }
-
-    /// All batches were appended where the client sent them.
-    private func acknowledge() {
-        // Taken out, because a response may cause further ones.
-        var appends = exchange(&context.broker.encoder.appends, with: [])
-        for number in 0..<partCount {
-            let answer = answer(of: number)
-            appends.append(
-                ProduceAcknowledgement.Append(
-                    baseOffset: answer.baseOffset, logAppendTime: answer.logAppendTime,
-                    logStartOffset: answer.logStartOffset))
-        }
-        groups = ProduceGroups()
-        context.respond(ProduceAcknowledgement(topics, appends))
-        appends.clearForReuse()
-        context.broker.encoder.appends = appends
-    }
-
-    /// The leader to name in the response; nil if the client knows it.
-    private func leader(
-        of topic: ProduceRequest.TopicProduceData, _ index: Int32, _ answer: ProduceAnswer,
-        _ hints: inout LeaderHints
-    ) -> PartitionImage? {
-        if answer.error == .none && !answer.isForwarded { return nil }
-        // Version 13 and later name topics by their IDs.
-        let name = topic.name.isEmpty ? context.core.metadata.topics[topic.topicID]?.name ?? "" : topic.name
-        let partition = TopicPartition(topic: name, partition: index)
-        return answer.isForwarded
-            ? hints.leader(of: partition) : hints.leader(of: partition, after: answer.error)
     }
 
     /// Asked for in the order of the parts.
@@ -214,7 +224,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
             ])
     }
 
-    private static func name(of topic: ProduceRequest.TopicProduceData, _ partition: Int32) -> String {
+    private static func name(of topic: RequestedTopic, _ partition: Int32) -> String {
         "\(topic.name.isEmpty ? "\(topic.topicID)" : topic.name)-\(partition)"
     }
 }

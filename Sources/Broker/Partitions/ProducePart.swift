@@ -5,6 +5,17 @@ internal import RecordFormat
 internal import Replication
 internal import SystemIO
 
+/// How a produce request appends, whatever the partition.
+struct ProduceTerms: Sendable {
+    var acks = RequiredAcks.all
+    var version: Int16 = 0
+    var timeoutMilliseconds: Int64 = 0
+    /// Of a producer with transactions; empty otherwise.
+    var transactionalID = ""
+    /// Whether the request is large, and its producer goes on without waiting for a sync.
+    var isStreamed = false
+}
+
 /// A batch of a produce request, on its way to its partition, and what became of it.
 struct ProducePart: Sendable {
     /// Its place in the request, all topics counted through.

@@ -48,10 +48,10 @@ enum ReplicaSelector: Sendable {
     }
 }
 
-/// Where a consumer is, which may read from followers: from version 11 of Fetch on.
+/// Where a consumer is whose replicas are chosen by rack.
 struct ConsumerPlace: Sendable {
-    /// `client.rack`; nil where replicas are not chosen by it.
-    let rack: String?
+    /// `client.rack`.
+    let rack: String
     /// The name of the listener over which the consumer reaches brokers.
     let listener: String
 }
@@ -61,7 +61,8 @@ extension LaneCore {
     func preferredReplica(
         of leader: LeaderReplica, for consumer: ConsumerPlace, from fetchOffset: Offset
     ) -> Int32? {
-        guard let rack = consumer.rack, leader.inSyncReplicas.count > 1 else { return nil }
+        guard leader.inSyncReplicas.count > 1 else { return nil }
+        let rack = consumer.rack
         func rackOf(_ id: Int32) -> String? {
             guard let broker = metadata.brokers[id], !broker.isFenced,
                 broker.endpoints.contains(where: { $0.name == consumer.listener })

@@ -80,6 +80,15 @@ final class LaneQuotas {
         quotas(of: caller, now: now).request?.meter.record(now &- began, now: now)
     }
 
+    /// Does work for a request of another lane, and counts its time against the caller's quota.
+    /// - Parameter caller: looked up before the work, after which the request may be gone.
+    @inline(__always)
+    func count(for caller: @autoclosure () -> Caller?, _ work: () -> Void) {
+        guard let began = beginWork(), let caller = caller() else { return work() }
+        work()
+        endWork(began, caller)
+    }
+
     // MARK: Pauses
 
     /// How long the caller is to be paused with its response, in milliseconds.

@@ -20,6 +20,8 @@ struct APITraits: OptionSet, Sendable {
 /// An API that the broker serves. Everything that depends on the API of a request is declared here, so a new
 /// API needs no change elsewhere. An object, because each request looks one up.
 final class ServedAPI: Sendable {
+    typealias Handler = @Sendable (RequestContext, BufferSlice, RequestFrame) throws(ProtocolError) -> Void
+
     let key: APIKey
     let versions: ClosedRange<Int16>
     let access: AccessRule
@@ -27,35 +29,35 @@ final class ServedAPI: Sendable {
     /// Takes the request and its frame; the context is answered now or later.
     ///
     /// - Throws: before anything is done, if the request cannot be decoded: the connection is closed then.
-    let handle: @Sendable (RequestContext, BufferSlice, RequestFrame) throws(ProtocolError) -> Void
+    let handle: Handler
 
-    /// - Parameter handle: takes the decoded request, and the frame that holds its record batches.
-    init<Request: RequestMessage>(
-        _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
-        _ handle: @escaping @Sendable (Request, RequestContext, BufferSlice) -> Void
+    /// For a handler that decodes its requests, and checks all permissions.
+    init(
+        _ key: APIKey, _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
+        decoding handle: @escaping Handler
     ) {
-        key = Request.apiKey
+        self.key = key
         self.versions = versions
         self.access = access
         self.traits = traits
-        let isOfCluster = access.isOfCluster
-        self.handle = { (context, frame, parsed) throws(ProtocolError) in
-            let limit = context.core.configuration.requestElementCount
-            let request = try parsed.decode(
-                Request.self, from: frame.bytes, maximumElementCount: limit)
-            if isOfCluster && !access.allowsOnCluster(context) {
-                return DeniedRequest.answer(request, context)
-            }
-            handle(request, context, frame)
-        }
+        self.handle = handle
     }
 
-    /// For requests without records.
+    /// - Parameter handle: takes the decoded request.
     convenience init<Request: RequestMessage>(
         _ versions: ClosedRange<Int16>, _ access: AccessRule, _ traits: APITraits = [],
         _ handle: @escaping @Sendable (Request, RequestContext) -> Void
     ) {
-        self.init(versions, access, traits) { (request: Request, context, _) in handle(request, context) }
+        let isOfCluster = access.isOfCluster
+        self.init(Request.apiKey, versions, access, traits) {
+            (context, frame, parsed) throws(ProtocolError) in
+            let limit = context.core.configuration.requestElementCount
+            let request = try parsed.decode(Request.self, from: frame.bytes, maximumElementCount: limit)
+            if isOfCluster && !access.allowsOnCluster(context) {
+                return DeniedRequest.answer(request, context)
+            }
+            handle(request, context)
+        }
     }
 }
 

@@ -7,18 +7,23 @@ internal import Transport
 
 /// A request on its way to its answer: the caller, the header, and the ticket for the response. It does not
 /// hold the bytes of the request, so it may wait for long. A class, because it goes from hand to hand.
-final class RequestContext: Sendable {
+final class RequestContext: @unchecked Sendable {
+    // @unchecked: changed by `make` only, while nothing else refers to it.
+
+    /// About the memory that one takes.
+    private static let memoryByteCount = 256
+
     /// The lane of the connection.
     let broker: BrokerLane
     /// The name of the listener that the request arrived at.
-    let listener: String
-    let caller: Caller
-    let header: RequestHeader
-    let ticket: ResponseTicket
+    private(set) var listener: String
+    private(set) var caller: Caller
+    private(set) var header: RequestHeader
+    private(set) var ticket: ResponseTicket
     /// The size of the whole request.
-    let byteCount: Int
+    private(set) var byteCount: Int
     /// When the turn began in which the request came, on the lane's clock.
-    let arrival: UInt64
+    private(set) var arrival: UInt64
     /// How long the client is paused for this produce request, which was counted on arrival.
     private let producePause: Int64
     /// The header of the Envelope in which another node has forwarded the request.
@@ -36,13 +41,38 @@ final class RequestContext: Sendable {
         self.listener = listener
         self.caller = caller
         self.header = header
-        var ticket = ticket
-        ticket.kind = UInt8(truncatingIfNeeded: header.rawAPIKey)
-        self.ticket = ticket
+        self.ticket = ticket.counted(as: header)
         self.byteCount = byteCount
         self.producePause = producePause
         self.envelope = envelope
         self.span = span
+    }
+
+    /// The context of a request that has just arrived, in the memory of an earlier one if that is free.
+    @inline(__always)
+    static func make(
+        broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
+        byteCount: Int, span: RequestSpan?
+    ) -> RequestContext {
+        guard span == nil, var context = broker.memory.contexts.take(), isKnownUniquelyReferenced(&context)
+        else {
+            return RequestContext(
+                broker: broker, listener: listener, caller: caller, header: header, ticket: ticket,
+                byteCount: byteCount, span: span)
+        }
+        context.listener = listener
+        context.caller = caller
+        context.header = header
+        context.ticket = ticket.counted(as: header)
+        context.byteCount = byteCount
+        context.arrival = broker.core.lane.now
+        return context
+    }
+
+    /// Leaves the memory to a later request. The ticket is completed, or its connection is closed.
+    func retire() {
+        guard span == nil, producePause == 0, envelope == nil else { return }
+        broker.memory.contexts.keep(self, byteCount: Self.memoryByteCount)
     }
 
     /// The context of the request inside an Envelope, of which this is the context. Its answer is returned in
@@ -159,8 +189,7 @@ final class RequestContext: Sendable {
             own.buffer.copy(bytes, to: own.range.lowerBound)
             // Splices count the length prefix, which is not part of the payload.
             let start = own.range.lowerBound - MessageWriter.lengthPrefixByteCount
-            var payload = OutboundPayload()
-            payload.reserve(pieceCount: 2 * splices.count + 1)
+            var payload = exchange(&broker.encoder.payload, with: OutboundPayload())
             var position = own.range.lowerBound
             for splice in splices {
                 payload.append(BufferSlice(own.buffer, position..<(start + splice.position)))
@@ -169,6 +198,8 @@ final class RequestContext: Sendable {
             }
             payload.append(BufferSlice(own.buffer, position..<own.range.upperBound))
             ticket.complete(payload)
+            payload.removeAll()
+            broker.encoder.payload = payload
             noteResponse()
         }
     }
@@ -210,6 +241,15 @@ final class RequestContext: Sendable {
                 LogField("peer", connection.peer), LogField("client", caller.clientID),
                 LogField("request", header.name),
             ] + (caller.principal == .anonymous ? [] : [LogField("principal", caller.principal)]) + fields())
+    }
+}
+
+extension ResponseTicket {
+    /// The same ticket, whose response is counted for the API of `header`.
+    fileprivate func counted(as header: RequestHeader) -> ResponseTicket {
+        var ticket = self
+        ticket.kind = UInt8(truncatingIfNeeded: header.rawAPIKey)
+        return ticket
     }
 }
 

@@ -79,7 +79,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         if state.isGuarded, !gate.admits(frame, ticket, state) { return }
         let parsed: RequestFrame
         do {
-            parsed = try RequestFrame(parsing: frame.bytes)
+            parsed = try RequestFrame(parsing: frame.bytes, names: broker.memory.names)
         } catch {
             return refuse(ticket, nil, "its header cannot be parsed: \(error)")
         }
@@ -90,7 +90,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
             return ticket.connection.close(because: "node \(node) is cut off")
         }
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
-        let context = RequestContext(
+        let context = RequestContext.make(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
             byteCount: frame.byteCount, span: broker.telemetry?.beginSpan(for: caller))
         core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)

@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import Transport
 
 /// Encodes the responses of one lane in a buffer that it keeps.
 final class ResponseEncoder {
@@ -7,6 +8,8 @@ final class ResponseEncoder {
     private let logger: Logger
     /// Memory for the next acknowledgement; always empty.
     var appends: [ProduceAcknowledgement.Append] = []
+    /// Memory for the next response that is sent in pieces; always empty.
+    var payload = OutboundPayload()
 
     /// A buffer that one large response has extended is not kept.
     private static let keptByteCount = 1 << 20

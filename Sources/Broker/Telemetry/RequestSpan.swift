@@ -1,5 +1,4 @@
 internal import Base
-internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Security
@@ -47,15 +46,13 @@ final class RequestSpan: @unchecked Sendable {
     }
 
     /// Copies the batches, because the append changes them and the frame's memory is used again.
-    func noteProduced(_ request: ProduceRequest, _ frame: BufferSlice, _ core: LaneCore) {
-        for topic in request.topicData {
-            noteTopic(core.metadata.topics[topic.topicID]?.name ?? topic.name)
-            for data in topic.partitionData where produced.count < Self.partitionLimit {
-                guard let range = data.records?.range, recordByteCount + range.count <= Self.recordByteLimit
-                else { continue }
-                produced.append([UInt8](copying: frame.bytes.extracting(range)))
-                recordByteCount += range.count
-            }
+    func noteProduced(_ request: FlatProduceRequest, _ frame: BufferSlice) {
+        for topic in request.topics { noteTopic(topic.name) }
+        for batch in request.batches where produced.count < Self.partitionLimit {
+            guard let range = batch.records, recordByteCount + range.count <= Self.recordByteLimit
+            else { continue }
+            produced.append([UInt8](copying: frame.bytes.extracting(range)))
+            recordByteCount += range.count
         }
     }
 

@@ -11,10 +11,10 @@ final class BlockingConnection {
     /// What has come and is not read yet.
     private var buffer = IOBuffer(byteCount: 64 << 10)
     private var unread = 0..<0
+    private let clientID: String
 
-    private static let clientID = "dmq-bench"
-
-    init(port: Int32) throws {
+    init(port: Int32, clientID: String = "dmq-bench") throws {
+        self.clientID = clientID
         socket = try Socket.connect(port: UInt16(clamping: port))
         try socket.setNoDelay(true)
     }
@@ -22,7 +22,7 @@ final class BlockingConnection {
     func send<Request: RequestMessage>(_ request: Request, version: Int16) throws {
         writer.removeAll()
         try writer.writeRequest(
-            request, version: version, correlationID: nextCorrelationID, clientID: Self.clientID)
+            request, version: version, correlationID: nextCorrelationID, clientID: clientID)
         nextCorrelationID += 1
         try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
     }

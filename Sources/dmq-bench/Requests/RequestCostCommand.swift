@@ -1,8 +1,4 @@
 import Base
-import CBaseline
-import KafkaProtocol
-import RecordFormat
-import SystemIO
 
 /// `dmq-bench broker requests`: what a request costs the server in user space. Other load on the machine
 /// changes nothing about it.
@@ -11,10 +7,6 @@ struct RequestCostCommand {
         let name: String
         let valueByteCount: Int
         let recordCount: Int
-    }
-
-    private enum Kind: String, CaseIterable {
-        case produce, fetch
     }
 
     private static let shapes = [
@@ -41,14 +33,20 @@ struct RequestCostCommand {
         ])
         for partitionCount in [1, 6] {
             for shape in Self.shapes {
-                let topic = "benchmark-\(partitionCount)-\(shape.recordCount)"
+                // Longer than the 15 bytes that a string holds without an allocation, as most names are.
+                let topic = "benchmark-requests-\(partitionCount)-\(shape.recordCount)"
                 try server.makeTopic(topic, partitionCount: partitionCount, options)
                 let requests = try RequestSeries(
                     topic, partitionCount: partitionCount, valueByteCount: shape.valueByteCount,
                     recordCount: shape.recordCount, port: server.port)
-                for kind in Kind.allCases {
-                    let cost = try measure(server, kind == .produce ? requests.produce : requests.fetch)
-                    show(kind.rawValue, shape.name, partitionCount, cost, &table)
+                var kinds: [(name: String, request: () throws -> Void)] = [
+                    ("produce", requests.produce), ("fetch", requests.fetch),
+                ]
+                if shape.recordCount == 1 {
+                    kinds += [("both", requests.follow), ("both, session", requests.followInSession)]
+                }
+                for (name, request) in kinds {
+                    show(name, shape.name, partitionCount, try measure(server, request), &table)
                 }
             }
         }
@@ -84,66 +82,5 @@ struct RequestCostCommand {
                 + [cost.allocations, cost.references, cost.accessChecks].map {
                     DecimalText.format(each($0), fractionDigits: 1)
                 })
-    }
-}
-
-/// The same request again and again, as a producer or a consumer sends it: one batch for each partition.
-private final class RequestSeries {
-    private let connection: BlockingConnection
-    private let topic: String
-    private let partitionCount: Int
-    private let batches: [[UInt8]]
-    private let recordCount: Int
-    private var fetchOffset: Int64 = 0
-
-    init(
-        _ topic: String, partitionCount: Int, valueByteCount: Int, recordCount: Int, port: Int32
-    ) throws {
-        connection = try BlockingConnection(port: port)
-        self.topic = topic
-        self.partitionCount = partitionCount
-        self.recordCount = recordCount
-        batches = try ProducerTraffic(
-            valueByteCount: valueByteCount, recordsPerBatch: recordCount, codec: .none, count: partitionCount,
-            now: Timestamp(SystemClock().wallClockMilliseconds())
-        ).batches
-    }
-
-    func produce() throws {
-        let partitions = batches.enumerated().map {
-            ProduceRequest.PartitionProduceData(index: Int32($0.offset), records: .inline($0.element))
-        }
-        try connection.send(
-            ProduceRequest(
-                acks: -1, timeoutMilliseconds: 30_000,
-                topicData: [ProduceRequest.TopicProduceData(name: topic, partitionData: partitions)]),
-            version: 9)
-        let response = try connection.receive(ProduceRequest.self, version: 9)
-        for partition in response.responses.flatMap(\.partitionResponses) {
-            try check(partition.errorCode)
-        }
-    }
-
-    /// Reads the next batch of each partition.
-    func fetch() throws {
-        let partitions = (0..<partitionCount).map {
-            FetchRequest.FetchPartition(
-                partition: Int32($0), fetchOffset: Offset(fetchOffset),
-                partitionMaxBytes: Int32(batches[0].count))
-        }
-        fetchOffset += Int64(recordCount)
-        try connection.send(
-            FetchRequest(
-                minBytes: 1, topics: [FetchRequest.FetchTopic(topic: topic, partitions: partitions)]),
-            version: 12)
-        let response = try connection.receive(FetchRequest.self, version: 12)
-        for partition in response.responses.flatMap(\.partitions) {
-            try check(partition.errorCode)
-            if partition.records == nil { throw BenchmarkError.wrongResult("nothing was fetched") }
-        }
-    }
-
-    private func check(_ code: ErrorCode) throws {
-        if code != .none { throw BenchmarkError.broker("\(topic): \(code.message)") }
     }
 }

@@ -22,7 +22,7 @@ final class ParkedFetch: FetchWaiter {
     private var refusals: [TopicPartition: FetchedPartition] = [:]
     private let reply: (ReplicaFetchResponse) -> Void
     private var mayWait: Bool
-    private(set) var isFinished = false
+    private(set) var isAnswered = false
 
     /// - Parameter session: nil: everything is answered, news or not.
     init(
@@ -78,7 +78,9 @@ final class ParkedFetch: FetchWaiter {
         }
     }
 
-    func readAgain() { if !isFinished { read() } }
+    func isFinished(part: Int) -> Bool { isAnswered }
+
+    func readAgain() { if !isAnswered { read() } }
 
     func timeOut() {
         mayWait = false
@@ -101,7 +103,7 @@ final class ParkedFetch: FetchWaiter {
             }
             return
         }
-        isFinished = true
+        isAnswered = true
         reply(ReplicaFetchResponse(sessionID: sessionID, partitions: answers.filter(isNews)))
     }
 
@@ -164,7 +166,7 @@ extension SimulatedBroker {
         let fetch = ParkedFetch(
             self, Array(session.partitions.values), session, sessionID: id, mayWait: true, reply: reply)
         fetch.begin(follower: follower, brokerEpoch: brokerEpoch)
-        if !fetch.isFinished {
+        if !fetch.isAnswered {
             simulation.schedule(self, after: ReplicationSimulation.fetchWait) { fetch.timeOut() }
         }
     }

@@ -1,0 +1,100 @@
+internal import Base
+internal import KafkaProtocol
+internal import LogStorage
+internal import RecordFormat
+internal import Replication
+internal import Transport
+
+/// Turns what the lanes have found for a fetch into its response, and counts it. One for each lane.
+final class FetchResponder {
+    /// Memory for the next response; always empty.
+    private var spare: (partitions: [FetchedPartitions.Partition], regions: [FileRegion]) = ([], [])
+
+    /// - Parameter isCurrent: whether the session has had no later fetch than this one.
+    func respond(
+        with items: [FetchItem], to context: RequestContext, _ terms: FetchTerms, _ session: FetchSession?,
+        isCurrent: Bool
+    ) {
+        let core = context.core
+        let isFollower = terms.replica != nil
+        if isFollower {
+            countThrottled(items, core)
+        } else if context.broker.quotas.isActive {
+            let pause = context.broker.quotas.pause(
+                context.caller, fetchedByteCount: items.reduce(0) { $0 + $1.answer.byteCount },
+                now: core.lane.now)
+            if pause > 0 { return respondWithNothing(to: context, terms, session, pausing: pause) }
+        }
+        // Taken out, because a response may cause further ones.
+        var response = FetchedPartitions(sessionID: session?.id ?? 0)
+        swap(&response.partitions, &spare.partitions)
+        var regions = exchange(&spare.regions, with: [])
+        var hints = LeaderHints(context, since: 16)
+        for item in items {
+            let error = item.answer.error
+            if error != .none { noteError(of: item, context, isFollower: isFollower) }
+            context.span?.noteTopic(item.topicPartition.topic)
+            if item.sessionPart?.takeNews(item) == false && terms.isIncremental { continue }
+            var told = item.told
+            if let slice = item.slice {
+                told.token = regions.count
+                told.byteCount = slice.byteCount
+                count(slice, of: item, core.metrics, isFollower: isFollower)
+                regions.append(FileRegion(slice.file, position: slice.position, byteCount: slice.byteCount))
+            }
+            if error != .none, let leader = hints.leader(of: item.topicPartition, after: error) {
+                told.currentLeader = .init(leaderID: leader.leader, leaderEpoch: leader.leaderEpoch)
+            }
+            response.partitions.append(told)
+        }
+        session?.lastUsed = core.lane.now
+        if isCurrent { session?.noteResponse(items) }
+        response.nodeEndpoints = hints.endpoints.map {
+            .init(nodeID: $0.id, host: $0.host, port: Int32($0.port), rack: $0.rack)
+        }
+        context.respond(response, regions: regions)
+        response.partitions.clearForReuse()
+        regions.clearForReuse()
+        spare = (response.partitions, regions)
+    }
+
+    /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A
+    /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
+    private func respondWithNothing(
+        to context: RequestContext, _ terms: FetchTerms, _ session: FetchSession?, pausing milliseconds: Int64
+    ) {
+        if let session, !terms.isIncremental { context.broker.fetchSessions.remove(session.id) }
+        let id = terms.isIncremental ? session?.id ?? 0 : 0
+        context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
+    }
+
+    /// Counts records on their way out.
+    private func count(_ slice: LogSlice, of item: FetchItem, _ metrics: LaneMetrics, isFollower: Bool) {
+        if isFollower { return metrics.noteReplicated(sentByteCount: slice.byteCount) }
+        let first = max(item.asked.fetchOffset, slice.firstOffset)
+        metrics.noteFetch(
+            topic: item.answer.topicNumber, recordCount: Int(slice.nextOffset - first),
+            byteCount: slice.byteCount)
+    }
+
+    /// Counts what a follower gets of throttled partitions, also those that are in sync.
+    private func countThrottled(_ items: [FetchItem], _ core: LaneCore) {
+        let byteCount = items.reduce(0) { $0 + ($1.answer.isThrottled ? $1.answer.byteCount : 0) }
+        if byteCount > 0 { core.replicas.throttles.leader.record(byteCount, now: core.monotonicTime) }
+    }
+
+    private func noteError(of item: FetchItem, _ context: RequestContext, isFollower: Bool) {
+        let (partition, error) = (item.topicPartition, item.answer.error)
+        context.core.metrics.noteErrors(context.ticket.kind, [error])
+        context.span?.noteErrors([error])
+        if context.isLeaderProbe(error) { return }
+        context.logRefusal(
+            "fetch refused", ErrorMapping.fetchLogLevel(error, isFollower: isFollower),
+            [
+                LogField(
+                    "partition",
+                    partition.topic.isEmpty ? "\(item.topicID)-\(partition.partition)" : "\(partition)"),
+                LogField("error", error), LogField("reason", item.reason ?? error.message),
+            ])
+    }
+}

@@ -1,0 +1,111 @@
+import KafkaProtocol
+import RecordFormat
+import SystemIO
+
+/// The same requests again and again, as a producer and a consumer of one topic send them.
+final class RequestSeries {
+    private let producer: BlockingConnection
+    private let consumer: BlockingConnection
+    private let topic: String
+    /// One for each partition.
+    private let batches: [[UInt8]]
+    private let recordCount: Int
+    /// Where the consumer goes on in each partition.
+    private var fetchOffsets: [Offset]
+    /// The partition that `follow` has written to last.
+    private var followed = 0
+    private var session: (id: Int32, epoch: Int32) = (0, 0)
+
+    private static let produceVersion: Int16 = 9
+    private static let fetchVersion: Int16 = 12
+
+    init(
+        _ topic: String, partitionCount: Int, valueByteCount: Int, recordCount: Int, port: Int32
+    ) throws {
+        producer = try BlockingConnection(port: port, clientID: "dmq-bench-producer")
+        consumer = try BlockingConnection(port: port, clientID: "dmq-bench-consumer")
+        self.topic = topic
+        self.recordCount = recordCount
+        fetchOffsets = Array(repeating: .zero, count: partitionCount)
+        batches = try ProducerTraffic(
+            valueByteCount: valueByteCount, recordsPerBatch: recordCount, codec: .none, count: partitionCount,
+            now: Timestamp(SystemClock().wallClockMilliseconds())
+        ).batches
+    }
+
+    /// Appends a batch to each partition.
+    func produce() throws { try produce(to: batches.indices) }
+
+    /// Reads the next batch of each partition.
+    func fetch() throws {
+        try consumer.send(request(for: batches.indices, waitMilliseconds: 0), version: Self.fetchVersion)
+        try receiveBatches(count: batches.count)
+    }
+
+    /// A fetch of all partitions waits at their ends, and one of them gets a batch. librdkafka fetches so.
+    func follow() throws { try follow(with: request(for: batches.indices, waitMilliseconds: 30_000)) }
+
+    /// The same in a session, as Java's consumer does: the fetch names only the partition that has moved.
+    func followInSession() throws {
+        let changed = session.epoch == 0 ? batches.indices : followed..<(followed + 1)
+        var request = request(for: changed, waitMilliseconds: 30_000)
+        (request.sessionID, request.sessionEpoch) = session
+        session.epoch += 1
+        try follow(with: request)
+    }
+
+    private func follow(with request: FetchRequest) throws {
+        try consumer.send(request, version: Self.fetchVersion)
+        followed = (followed + 1) % batches.count
+        try produce(to: followed..<(followed + 1))
+        try receiveBatches(count: 1)
+    }
+
+    private func produce(to partitions: Range<Int>) throws {
+        let data = partitions.map {
+            ProduceRequest.PartitionProduceData(index: Int32($0), records: .inline(batches[$0]))
+        }
+        try producer.send(
+            ProduceRequest(
+                acks: -1, timeoutMilliseconds: 30_000,
+                topicData: [ProduceRequest.TopicProduceData(name: topic, partitionData: data)]),
+            version: Self.produceVersion)
+        let response = try producer.receive(ProduceRequest.self, version: Self.produceVersion)
+        for partition in response.responses.flatMap(\.partitionResponses) {
+            try check(partition.errorCode)
+        }
+    }
+
+    private func request(for partitions: Range<Int>, waitMilliseconds: Int32) -> FetchRequest {
+        let asked = partitions.map {
+            FetchRequest.FetchPartition(
+                partition: Int32($0), fetchOffset: fetchOffsets[$0],
+                partitionMaxBytes: Int32(batches[0].count))
+        }
+        return FetchRequest(
+            maxWaitMilliseconds: waitMilliseconds, minBytes: 1,
+            topics: [FetchRequest.FetchTopic(topic: topic, partitions: asked)])
+    }
+
+    /// Takes the response to a fetch, which has one batch each for `count` partitions.
+    private func receiveBatches(count: Int) throws {
+        let response = try consumer.receive(FetchRequest.self, version: Self.fetchVersion)
+        try check(response.errorCode)
+        session.id = response.sessionID
+        var foundCount = 0
+        for partition in response.responses.flatMap(\.partitions) {
+            try check(partition.errorCode)
+            if partition.records?.byteCount ?? 0 == 0 { continue }
+            let index = Int(partition.partitionIndex)
+            fetchOffsets[index] = Offset(fetchOffsets[index].rawValue + Int64(recordCount))
+            foundCount += 1
+        }
+        if foundCount != count {
+            throw BenchmarkError.wrongResult("\(foundCount) partitions had records, not \(count)")
+        }
+    }
+
+    private func check(_ code: ErrorCode) throws {
+        if code != .none { throw BenchmarkError.broker("\(topic): \(code.message)") }
+    }
+}
