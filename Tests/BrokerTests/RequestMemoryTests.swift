@@ -1,3 +1,4 @@
+import Base
 import KafkaProtocol
 import RecordFormat
 import SimulationKit
@@ -19,19 +20,30 @@ struct RequestMemoryTests {
             while node.requestCount == count {}
             for _ in 0..<2 { node.node.lanes.performAndWait { _ in } }
         }
-        // Five partitions keep this fetch among their waiters after it was answered.
-        try wait(for: (0..<6).map { ($0, 0) })
-        try producer.produce("events", TestBatches.batch(), partition: 0)
-        #expect(try consumer.fetched().1.map(\.1.isEmpty) == [false, true, true, true, true, true])
+        // Two partitions keep this fetch among their waiters after it was answered.
+        try wait(for: [(0, 0), (1, 0), (2, 0)])
+        try producer.produce("events", TestBatches.batch(), partition: 2)
+        #expect(try consumer.fetched().1.map(\.1.isEmpty) == [true, true, false])
 
-        try wait(for: [(4, 0)])
-        for partition: Int32 in [1, 2, 3, 5] {
+        try wait(for: [(3, 0)])
+        try #require(partitionsWithWaiters(node) == [3])
+        for partition: Int32 in [0, 1] {
             try producer.produce("events", TestBatches.batch(), partition: partition)
         }
-        try producer.produce("events", TestBatches.batch(count: 2), partition: 4)
+        try producer.produce("events", TestBatches.batch(count: 2), partition: 3)
         let answers = try consumer.fetched().1
-        #expect(answers.map(\.0.partitionIndex) == [4])
+        #expect(answers.map(\.0.partitionIndex) == [3])
         #expect(try offsets(answers[0].1) == [0, 1])
+    }
+
+    private func partitionsWithWaiters(_ node: TestNode) -> Set<Int32> {
+        let partitions = Locked<Set<Int32>>([])
+        node.node.lanes.performAndWait { lane in
+            let waited = lane.core.replicas.leaders.filter { $0.waitingFetchCount > 0 }.map(
+                \.partition.partition)
+            partitions.withLock { $0.formUnion(waited) }
+        }
+        return partitions.withLock { $0 }
     }
 
     @Test("Errors and sizes of one request do not show in the next", arguments: [1, 3])
