@@ -13,7 +13,7 @@ struct RequestCostTests {
         ]
 
         /// Runs the benchmark, and checks its allocations.
-        private func costs(_ options: [String] = []) throws -> [[String: Any]] {
+        private func costs(_ options: [String] = []) throws -> [NSDictionary] {
             let run = try Programs.run(
                 Programs.built("dmq-bench"), ["broker", "requests", "--smoke", "--json"] + options)
             #expect(run.status == 0, "\(run.errors)")
