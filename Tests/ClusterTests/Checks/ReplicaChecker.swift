@@ -85,11 +85,15 @@ final class ReplicaChecker {
     /// acknowledged before may become known until then.
     func noteWiped(_ id: Int32) {
         mirrors[id] = nil
+        unstarted.insert(id)
         for index in partitions.indices { wiped[index].insert(id) }
     }
 
     /// Brokers with an empty disk that are candidates still, by partition.
     private var wiped: [Set<Int32>]
+    /// Brokers that have not run since their disk was replaced. A request that was on its way may still add
+    /// them to the in-sync replicas; they cannot lead before they have registered the new disk.
+    private var unstarted: Set<Int32> = []
 
     // MARK: Consumers
 
@@ -138,6 +142,7 @@ final class ReplicaChecker {
     // MARK: Checks
 
     func look(at broker: any CheckedBroker) {
+        unstarted.remove(broker.id)
         if cluster.isDamaged(broker.id) { return }
         var own = mirrors[broker.id] ?? Array(repeating: Mirror(), count: partitions.count)
         mirrors[broker.id] = nil
@@ -244,7 +249,8 @@ final class ReplicaChecker {
         guard let partition = cluster.decision(about: index) else {
             return fail("\(acknowledgement) is of a partition that the controller does not know")
         }
-        for id in partition.candidates where !cluster.isDamaged(id) && !wiped[index].contains(id) {
+        for id in partition.candidates where !cluster.isDamaged(id) {
+            if wiped[index].contains(id) || unstarted.contains(id) { continue }
             let mirror = mirrors[id]?[index] ?? Mirror()
             if !holds(mirror, acknowledgement, isSynced: partition.durability == .synced) {
                 fail(
