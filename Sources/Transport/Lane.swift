@@ -265,8 +265,8 @@ public final class Lane: @unchecked Sendable {
         dropWaiting()
     }
 
-    /// Lets go of timers and connections that wait for a turn which will not come. They refer to the lane,
-    /// so neither they nor the lane and its descriptors would ever be freed.
+    /// Releases pending timers and queued connections after the event loop has stopped. They form reference
+    /// cycles with the lane, which would leak it and its file descriptors.
     private func dropWaiting() {
         // Freed after the exchange, because a handler may cancel a timer when it is freed.
         _ = exchange(&timers, with: LaneTimers())

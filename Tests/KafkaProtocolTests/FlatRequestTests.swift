@@ -10,11 +10,13 @@ import Testing
 struct FlatRequestTests {
     private let names = KnownNames()
 
-    /// Calls `read` for random frames, most of them damaged, with a limit of elements.
-    /// - Parameter read: returns the errors of the generated decoder and of the flat one.
-    private func forEachFrame<Whole: RequestMessage>(
-        of type: Whole.Type,
-        _ read: (RequestFrame, [UInt8], _ limit: Int) -> (whole: ProtocolError?, flat: ProtocolError?)
+    /// Reads random frames, some of them damaged, with both decoders. Their errors have to be the same.
+    /// - Parameters:
+    ///   - readFlat: decodes a frame, with a limit of elements, into the test's flat request.
+    ///   - compare: takes what the generated decoder has read, and the version.
+    private func compareDecoders<Whole: RequestMessage>(
+        of type: Whole.Type, readFlat: (RequestFrame, [UInt8], _ limit: Int) throws -> Void,
+        compare: (Whole, _ version: Int16) -> Void
     ) throws {
         let schema = try #require(SchemaFiles.messages["\(type.name)"])
         var generator = SeededGenerator(seed: 16)
@@ -32,9 +34,13 @@ struct FlatRequestTests {
             var bytes: [UInt8] = [0, UInt8(type.apiKey.rawValue), 0, UInt8(version), 0, 0, 0, 7, 0, 0]
             bytes += (type.isFlexible(version) ? [0] : []) + body
             let limit = generator.chance(1, in: 6) ? 3 : 1000
-            let errors = read(try RequestFrame(parsing: bytes.span.bytes), bytes, limit)
-            #expect(errors.flat == errors.whole, "seed \(seed)")
-            if errors.whole != nil { refusedCount += 1 }
+            let frame = try RequestFrame(parsing: bytes.span.bytes)
+            let flatError = failure { try readFlat(frame, bytes, limit) }
+            let wholeError = failure {
+                compare(try frame.decode(type, from: bytes.span.bytes, maximumElementCount: limit), version)
+            }
+            #expect(flatError == wholeError, "seed \(seed)")
+            if wholeError != nil { refusedCount += 1 }
         }
         #expect((500...3000).contains(refusedCount))
     }
@@ -47,17 +53,10 @@ struct FlatRequestTests {
     @Test("a produce request has the same fields, or the same error, as the generated one")
     func produce() throws {
         var flat = FlatProduceRequest()
-        try forEachFrame(of: ProduceRequest.self) { frame, bytes, limit in
-            let flatError = failure {
-                try frame.decode(
-                    into: &flat, from: bytes.span.bytes, maximumElementCount: limit, names: names)
-            }
-            let wholeError = failure {
-                compare(
-                    flat,
-                    try frame.decode(ProduceRequest.self, from: bytes.span.bytes, maximumElementCount: limit))
-            }
-            return (wholeError, flatError)
+        try compareDecoders(of: ProduceRequest.self) { frame, bytes, limit in
+            try frame.decode(into: &flat, from: bytes.span.bytes, maximumElementCount: limit, names: names)
+        } compare: { whole, _ in
+            compare(flat, whole)
         }
     }
 
@@ -76,17 +75,10 @@ struct FlatRequestTests {
     @Test("a fetch request has the same fields, or the same error, as the generated one")
     func fetch() throws {
         var flat = FlatFetchRequest()
-        try forEachFrame(of: FetchRequest.self) { frame, bytes, limit in
-            let flatError = failure {
-                try frame.decode(
-                    into: &flat, from: bytes.span.bytes, maximumElementCount: limit, names: names)
-            }
-            let wholeError = failure {
-                let whole = try frame.decode(
-                    FetchRequest.self, from: bytes.span.bytes, maximumElementCount: limit)
-                compare(flat, whole, version: frame.header.apiVersion)
-            }
-            return (wholeError, flatError)
+        try compareDecoders(of: FetchRequest.self) { frame, bytes, limit in
+            try frame.decode(into: &flat, from: bytes.span.bytes, maximumElementCount: limit, names: names)
+        } compare: { whole, version in
+            compare(flat, whole, version: version)
         }
     }
 

@@ -29,10 +29,11 @@ enum FetchHandler {
             context.core.name(&memory.fetchRequest.topics, version: context.version)
             return handle(memory.fetchRequest, context)
         }
-        let request = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
         guard context.allowsOnCluster(.clusterAction) else {
             return context.respond(FetchResponse(errorCode: .clusterAuthorizationFailed))
         }
+        // The quorum needs fields that the flat request leaves out.
+        let request = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
         QuorumMemberHandlers.answer(.fetch(request), context)
     }
 

@@ -80,7 +80,7 @@ final class LaneQuotas {
         quotas(of: caller, now: now).request?.meter.record(now &- began, now: now)
     }
 
-    /// Does work for a request of another lane, and counts its time against the caller's quota.
+    /// Does work for a request, and counts its time against the caller's quota.
     /// - Parameter caller: looked up before the work, after which the request may be gone.
     @inline(__always)
     func count(for caller: @autoclosure () -> Caller?, _ work: () -> Void) {

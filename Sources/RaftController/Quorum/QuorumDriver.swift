@@ -59,7 +59,7 @@ final class QuorumDriver: PartitionLogObserver {
     private var life = 0
     /// Set by the effects in their order, which lags behind the node.
     private var appendsAsLeader = false
-    /// The last epoch whose leader is in the log.
+    /// The last epoch whose leader was logged at info level.
     private var loggedEpoch: LeaderEpoch?
     private var failure: String?
     private let timeSource: any TimeSource
