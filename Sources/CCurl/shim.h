@@ -22,6 +22,7 @@ enum {
     CURLOPT_USERAGENT = 10018,
     CURLOPT_HTTPHEADER = 10023,
     CURLOPT_CAINFO = 10065,
+    CURLOPT_CAPATH = 10097,
     CURLOPT_PROTOCOLS_STR = 10318,
     CURLOPT_WRITEFUNCTION = 20011,
     CURLINFO_RESPONSE_CODE = 0x200002,
@@ -81,7 +82,7 @@ static inline size_t dmq_web_receive(char *bytes, size_t size, size_t count, voi
 
 // Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to
 // `body`. `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
-// file with their certificates, or NULL.
+// file with the certificates that are trusted instead of the system's, or NULL.
 // Redirections are answers like others: credentials go nowhere else.
 static inline CURLcode dmq_web_ask(
     const char *url, const char *lines, const void *content, long content_count, const char *authorities,
@@ -117,6 +118,8 @@ static inline CURLcode dmq_web_ask(
     if (content != NULL) DMQ_SET(CURLOPT_POSTFIELDS, content);
     if (authorities != NULL) DMQ_SET(CURLOPT_CAINFO, authorities);
 #undef DMQ_SET
+    // libcurl would trust the system's directory besides. Builds without such directories refuse the option.
+    if (authorities != NULL) dmq_curl()->set(handle, CURLOPT_CAPATH, (const char *)NULL);
     if (code == CURLE_OK) code = dmq_curl()->perform(handle);
     if (code == CURLE_OK) code = dmq_curl()->get(handle, CURLINFO_RESPONSE_CODE, &answer->status);
     if (code == CURLE_OK) code = dmq_curl()->get(handle, retry_after, &answer->retry_seconds);
