@@ -64,11 +64,13 @@ static inline void dmq_tls_set_versions(SSL_CTX *context, int lowest, int highes
     SSL_CTX_set_max_proto_version(context, highest);
 }
 
-static inline void dmq_tls_set_modes(SSL_CTX *context, int allows_kernel, size_t read_byte_count) {
+static inline void dmq_tls_set_modes(SSL_CTX *context, size_t read_byte_count) {
     SSL_CTX_set_options(
         context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE
-            | SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_TICKET
-            | (allows_kernel ? SSL_OP_ENABLE_KTLS : 0));
+            | SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_TICKET);
+    // With kernel TLS, OpenSSL 3.0 repeats a blocked write from its old address, where the lane has the bytes
+    // of another connection by then. The system's openssl.cnf may have turned it on.
+    SSL_CTX_clear_options(context, SSL_OP_ENABLE_KTLS);
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_mode(
@@ -90,10 +92,6 @@ static inline int dmq_tls_order_chain(SSL_CTX *context) {
 
 static inline int dmq_tls_set_server_name(SSL *session, const char *name) {
     return (int)SSL_set_tlsext_host_name(session, name);
-}
-
-static inline int dmq_tls_kernel_sends(SSL *session) {
-    return BIO_get_ktls_send(SSL_get_wbio(session)) ? 1 : 0;
 }
 
 static inline int dmq_tls_reason(unsigned long error) { return ERR_GET_REASON(error); }

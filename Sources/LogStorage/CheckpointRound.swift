@@ -21,11 +21,13 @@ public final class CheckpointRound: @unchecked Sendable {
     fileprivate var points: [(part: CheckpointPart, point: RecoveryPoint)] = []
     /// Of a log that could not be brought so far.
     fileprivate var refusal: LogError?
-    private let store: LogStore
+    private let directories: [OpenedDirectory]
+    /// Without those that have failed since the round began.
+    private var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
-    fileprivate init(_ parts: [CheckpointPart], _ store: LogStore) {
+    fileprivate init(_ parts: [CheckpointPart], _ directories: [OpenedDirectory]) {
         self.parts = parts
-        self.store = store
+        self.directories = directories
     }
 
     /// Whether `syncLogs` has anything to do.
@@ -37,11 +39,11 @@ public final class CheckpointRound: @unchecked Sendable {
     }
 
     /// Whether `writeFiles` has anything to do.
-    public var needsFiles: Bool { store.onlineDirectories.contains { $0.checkpoints.hasChanged } }
+    public var needsFiles: Bool { onlineDirectories.contains { $0.checkpoints.hasChanged } }
 
     /// Writes down what `LogManager.take` has handed on, and what other lanes have.
     public func writeFiles() throws(LogError) {
-        for opened in store.onlineDirectories { try opened.checkpoints.write() }
+        for opened in onlineDirectories { try opened.checkpoints.write() }
     }
 }
 
@@ -145,9 +147,11 @@ extension PartitionLog {
 }
 
 extension LogManager {
-    /// Begins a checkpoint of all logs. Waits for nothing.
-    public func beginCheckpoint() -> CheckpointRound {
-        CheckpointRound(logs.values.compactMap { $0.beginCheckpoint() }, store)
+    /// Begins a checkpoint of the logs in one log directory, or in all. Waits for nothing.
+    public func beginCheckpoint(of opened: OpenedDirectory? = nil) -> CheckpointRound {
+        let chosen = logs.values.filter { opened == nil || $0.directory === opened?.directory }
+        return CheckpointRound(
+            chosen.compactMap { $0.beginCheckpoint() }, opened.map { [$0] } ?? store.directories)
     }
 
     /// Hands recovery points on whose syncs are done.

@@ -183,10 +183,11 @@ public final class LogManager: RecoveryPointKeeper {
     }
 
     /// Retention, removal of what was deleted, producers that fell silent: `log.retention.check.interval.ms`.
-    /// - Parameter removing: gets what removes files, which takes long, and may have another thread do it.
+    /// - Parameter removing: gets the work that removes files from one log directory. It takes long, and
+    ///   another thread may do it.
     /// - Returns: as `deleteOldSegments`.
     @discardableResult
-    public func maintain(removing: (@escaping @Sendable () -> Void) -> Void = { $0() }) -> Int {
+    public func maintain(removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void = { $1() }) -> Int {
         let deleted = deleteOldSegments()
         var removals: [FileRemoval] = []
         for log in logs.values where log.directory.failure == nil {
@@ -196,8 +197,17 @@ public final class LogManager: RecoveryPointKeeper {
         }
         putLeftoversAway()
         let deletions = takeDueDeletions()
-        if removals.isEmpty && deletions.isEmpty { return deleted }
-        removing { [removals, store, logger] in
+        for directory in store.directories.map(\.directory) {
+            let removals = removals.filter { $0.directory === directory }
+            let deletions = deletions.filter { $0.directory === directory }
+            if removals.isEmpty && deletions.isEmpty { continue }
+            removing(directory, work(for: removals, deletions))
+        }
+        return deleted
+    }
+
+    private func work(for removals: [FileRemoval], _ deletions: [Deletion]) -> @Sendable () -> Void {
+        { [store, logger] in
             for removal in removals {
                 do throws(LogError) {
                     try removal.run()
@@ -209,7 +219,6 @@ public final class LogManager: RecoveryPointKeeper {
             }
             for deletion in deletions { store.removeDirectory(deletion.path, of: deletion.directory) }
         }
-        return deleted
     }
 
     /// Asks for syncs of logs where an append would have waited for `flush.ms` when this is called again.

@@ -10,10 +10,13 @@ internal import RecordFormat
 /// | `write` | on another thread, as it waits for the disk |
 /// | the response | on the lane of its connection |
 public struct LogStartWrite: Sendable {
+    /// The log directory that `write` waits for.
+    public let directoryPath: String
     private let checkpoints: DirectoryCheckpoints
     private let number: Int
 
-    fileprivate init(_ checkpoints: DirectoryCheckpoints, _ number: Int) {
+    fileprivate init(_ checkpoints: DirectoryCheckpoints, _ number: Int, in directoryPath: String) {
+        self.directoryPath = directoryPath
         self.checkpoints = checkpoints
         self.number = number
     }
@@ -31,6 +34,7 @@ extension LogManager {
         else { return nil }
         log.notedLogStartOffset = max(log.notedLogStartOffset, log.logStartOffset)
         return LogStartWrite(
-            checkpoints, checkpoints.noteLogStart(of: log.partition, at: log.logStartOffset))
+            checkpoints, checkpoints.noteLogStart(of: log.partition, at: log.logStartOffset),
+            in: log.directory.path)
     }
 }

@@ -1,57 +1,109 @@
 internal import Base
-internal import SystemIO
-internal import Transport
+internal import Security
+public import SystemIO
+public import Transport
 
-/// Resolves host names on a separate thread, because a name server may take seconds and lanes must not block.
-/// Another thread makes the tokens of logins, because deriving keys from a password takes milliseconds.
+/// Resolves host names on other threads, because a name server may take seconds and lanes must not block.
+/// Further threads make the tokens of logins, which needs a key derivation or a request to an issuer.
+///
+/// Each name has one look-up at a time, on a thread of its own. While the name server is silent or failing, a
+/// name keeps the addresses that it had last. A name that the server reports as unknown loses them, because
+/// they may belong to another machine by now.
 public final class NameResolver: Sendable {
-    private let threads = WorkerThreads(limit: 1, name: "dmq-resolve")
-    private let logins = WorkerThreads(limit: 1, name: "dmq-login")
+    typealias LookUp = @Sendable (_ host: String) throws(IOError) -> [SocketAddress]
+    private typealias Outcome = Result<[SocketAddress], IOError>
 
-    public init() {}
+    private struct Name: Sendable {
+        var lastAddresses: [SocketAddress]?
+        /// Callers that wait for the look-up in progress; empty if there is none.
+        var waiting: [@Sendable (Outcome) -> Void] = []
+    }
 
-    /// Calls `completion` on the lane; immediately if the host is an IP address.
-    func resolve(
+    /// How long a caller waits for the name server before it gets the last addresses. Well below the time-outs
+    /// of the quorum.
+    static let staleAnswerMilliseconds: Int64 = 200
+    /// Maximum of callers that wait for one name. Each connection attempt adds one until the look-up ends.
+    private static let waitingLimit = 4_096
+
+    private let lookUp: LookUp
+    /// Bounded by the names in the configuration and in the cluster's metadata.
+    private let names = Locked<[String: Name]>([:])
+    private let lookUps = SerialWorkers<String>(name: "dmq-resolve")
+    private let logins = SerialWorkers<SaslMechanism>(name: "dmq-login")
+
+    public convenience init() {
+        self.init { host throws(IOError) in try SocketAddress.resolve(host: host, port: 0) }
+    }
+
+    init(_ lookUp: @escaping LookUp) { self.lookUp = lookUp }
+
+    /// Calls `completion` once, on the lane; immediately if the host is an IP address.
+    public func resolve(
         _ address: NodeAddress, _ lane: Lane,
         _ completion: @escaping (Result<[SocketAddress], IOError>) -> Void
     ) {
         if let host = HostAddress(address.host) {
             return completion(.success([SocketAddress(host, port: address.port)]))
         }
+        var isAnswered = false
         // The closure is created and called on the lane; the resolver's thread only passes it on.
-        nonisolated(unsafe) let carried = completion
-        let isTaken = try? threads.submit {
-            let result = Self.addresses(address)
-            _ = lane.submit { carried(result) }
+        nonisolated(unsafe) let answer = { (outcome: Outcome) in
+            if isAnswered { return }
+            isAnswered = true
+            completion(outcome.map { $0.map { SocketAddress($0.host, port: address.port) } })
         }
-        if isTaken != true { completion(.failure(IOError(.thread, address.host, .wouldBlock))) }
+        let isWaiting = awaitLookUp(of: address.host) { outcome in _ = lane.submit { answer(outcome) } }
+        if let last = names.withLock({ $0[address.host]?.lastAddresses }) {
+            lane.schedule(afterMilliseconds: Self.staleAnswerMilliseconds) { answer(.success(last)) }
+        } else if !isWaiting {
+            answer(.failure(IOError(.thread, address.host, .wouldBlock)))
+        }
     }
 
-    /// Runs `work` on the thread for logins and calls `completion` on the lane; with nil if the thread is not
-    /// available.
+    /// Joins the look-up in progress, or begins one.
+    /// - Returns: false if `done` will not be called.
+    private func awaitLookUp(of host: String, _ done: @escaping @Sendable (Outcome) -> Void) -> Bool {
+        names.withLock { names in
+            let count = names[host]?.waiting.count ?? 0
+            if count >= Self.waitingLimit { return false }
+            if count == 0, !lookUps.submit(for: host, { self.runLookUp(of: host) }) { return false }
+            names[host, default: Name()].waiting.append(done)
+            return true
+        }
+    }
+
+    private func runLookUp(of host: String) {
+        let found = Result { () throws(IOError) in try lookUp(host) }
+        let (outcome, waiting): (Outcome, [@Sendable (Outcome) -> Void]) = names.withLock { names in
+            let name = names.removeValue(forKey: host) ?? Name()
+            var outcome = found
+            if case .failure(let error) = found, error.errno != .noSuchFile, let last = name.lastAddresses {
+                outcome = .success(last)
+            }
+            if case .success(let addresses) = outcome { names[host] = Name(lastAddresses: addresses) }
+            return (outcome, name.waiting)
+        }
+        for done in waiting { done(outcome) }
+    }
+
+    /// Runs `work` on the thread for logins with a mechanism, so that a slow token issuer delays no login with
+    /// a password. Then calls `completion` on the lane; with nil if the thread is not available.
     func perform<Value: Sendable>(
-        _ work: @escaping @Sendable () -> Value, _ lane: Lane, _ completion: @escaping (Value?) -> Void
+        for mechanism: SaslMechanism, _ work: @escaping @Sendable () -> Value, _ lane: Lane,
+        _ completion: @escaping (Value?) -> Void
     ) {
         // The closure is created and called on the lane; the thread only passes it on.
         nonisolated(unsafe) let carried = completion
-        let isTaken = try? logins.submit {
+        let isTaken = logins.submit(for: mechanism) {
             let value = work()
             _ = lane.submit { carried(value) }
         }
-        if isTaken != true { completion(nil) }
+        if !isTaken { completion(nil) }
     }
 
-    private static func addresses(_ address: NodeAddress) -> Result<[SocketAddress], IOError> {
-        do throws(IOError) {
-            return .success(try SocketAddress.resolve(host: address.host, port: address.port))
-        } catch {
-            return .failure(error)
-        }
-    }
-
-    /// Waits for the lookup and the login in progress.
+    /// Waits for the logins in progress, but not for a name server.
     public func finish() {
-        threads.finish()
+        lookUps.abandon()
         logins.finish()
     }
 }

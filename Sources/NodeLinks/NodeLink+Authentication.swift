@@ -33,6 +33,7 @@ extension NodeLink {
         let attempt = self.attempt
         let token = answer?.authBytes
         resolver.perform(
+            for: login.mechanism,
             {
                 var client = client
                 return Result { () throws(SaslFailure) in (try client.respond(to: token), client) }

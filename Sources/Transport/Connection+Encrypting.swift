@@ -8,28 +8,18 @@ extension Connection {
     /// What is copied together or read from a file at once.
     static let encryptedByteCount = 64 << 10
 
-    /// Sends from the head of the queue as much as the kernel takes, about `byteCount` bytes at most.
+    /// Sends from the head of the queue as much as the kernel takes.
     ///
     /// After `wouldBlock` OpenSSL holds a record that it has encrypted, and wants the same bytes again. They
     /// are still at the head of the queue, and at least as many follow.
     /// - Returns: `ended` when a file is shorter than it was.
-    func sendEncrypted(byteCount: Int) -> TransferOutcome {
+    func sendEncrypted() -> TransferOutcome {
         guard let session, let first = outQueue.first else { return .wouldBlock }
-        switch first {
-        case .bytes(let slice) where slice.byteCount - outSkip >= Self.recordByteCount:
-            return session.send(
-                BufferSlice(slice.buffer, (slice.range.lowerBound + outSkip)..<slice.range.upperBound))
-        case .file(let region) where isSentByKernel(region, session):
-            return session.sendFile(
-                region.file, position: region.position + Int64(outSkip),
-                byteCount: min(region.byteCount - outSkip, byteCount))
-        default: return sendGathered(session)
+        guard case .bytes(let slice) = first, slice.byteCount - outSkip >= Self.recordByteCount else {
+            return sendGathered(session)
         }
-    }
-
-    private func isSentByKernel(_ region: FileRegion, _ session: TLSSession) -> Bool {
-        region.byteCount > OutboundArena.largestByteCount && session.sendsFiles
-            && Socket.canSend(region.file)
+        return session.send(
+            BufferSlice(slice.buffer, (slice.range.lowerBound + outSkip)..<slice.range.upperBound))
     }
 
     /// Copies small pieces and parts of files together, so that they share records.
@@ -51,7 +41,6 @@ extension Connection {
                 room.copy(BufferSlice(slice.buffer, start..<(start + count)), to: filled)
                 filled += count
             case .file(let region):
-                if number > 0 && isSentByKernel(region, session) { return send(room, filled, session) }
                 let count = min(region.byteCount - skip, free)
                 do {
                     let read = try region.file.read(

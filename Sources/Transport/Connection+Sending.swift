@@ -169,7 +169,7 @@ extension Connection {
             let outcome: TransferOutcome
             switch first {
             case _ where session != nil:
-                outcome = sendEncrypted(byteCount: left)
+                outcome = sendEncrypted()
                 if outcome == .ended, case .file(let region) = first {
                     return refuse(.shortFile, .shortFile(region.file.path))
                 }

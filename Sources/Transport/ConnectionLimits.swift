@@ -17,6 +17,11 @@ public final class ConnectionLimits: Sendable {
         /// refused. Nil: any number.
         public var ratePerAddress: Double?
         public var addressRates: [HostAddress: Double] = [:]
+        /// Listeners to which `total` and `rate` do not apply, so that clients cannot lock the nodes out
+        /// (KIP-402). Their connections are counted all the same.
+        public var exemptListeners: Set<String> = []
+        /// Addresses to which no limit applies.
+        public var exemptAddresses: Set<HostAddress> = []
 
         public init(
             total: Int = .max, perAddress: Int = .max, overrides: [HostAddress: Int] = [:]
@@ -26,9 +31,17 @@ public final class ConnectionLimits: Sendable {
             self.overrides = overrides
         }
 
-        func limit(for host: HostAddress) -> Int { overrides[host] ?? perAddress }
+        func isExemptFromNodeLimits(_ host: HostAddress, at listener: String) -> Bool {
+            exemptListeners.contains(listener) || exemptAddresses.contains(host)
+        }
 
-        func rate(for host: HostAddress) -> Double? { addressRates[host] ?? ratePerAddress }
+        func limit(for host: HostAddress) -> Int {
+            exemptAddresses.contains(host) ? .max : overrides[host] ?? perAddress
+        }
+
+        func rate(for host: HostAddress) -> Double? {
+            exemptAddresses.contains(host) ? nil : addressRates[host] ?? ratePerAddress
+        }
     }
 
     private struct State {
@@ -57,7 +70,7 @@ public final class ConnectionLimits: Sendable {
     /// Counts a connection from `host`.
     /// - Parameter now: nanoseconds of the monotonic clock.
     /// - Returns: why it may not be, and then it is not counted.
-    func admit(_ host: HostAddress, now: UInt64) -> RefusalReason? {
+    func admit(_ host: HostAddress, at listener: String, now: UInt64) -> RefusalReason? {
         state.withLock { state in
             if let rate = state.settings.rate(for: host) {
                 if state.arrivalsByHost[host] == nil,
@@ -68,7 +81,10 @@ public final class ConnectionLimits: Sendable {
                 let isTaken = state.arrivalsByHost[host, default: ArrivalRate()].take(rate, now: now)
                 if !isTaken { return .tooFastFromAddress }
             }
-            if state.total >= state.settings.total { return .tooManyConnections }
+            if state.total >= state.settings.total, !state.settings.isExemptFromNodeLimits(host, at: listener)
+            {
+                return .tooManyConnections
+            }
             let known = state.byHost[host] ?? 0
             if known >= state.settings.limit(for: host) { return .tooManyFromAddress }
             state.total += 1
@@ -79,9 +95,10 @@ public final class ConnectionLimits: Sendable {
 
     /// Counts an arrival, whatever became of it.
     /// - Returns: for how many nanoseconds the next one has to wait.
-    func noteArrival(now: UInt64) -> UInt64 {
+    func noteArrival(from host: HostAddress, at listener: String, now: UInt64) -> UInt64 {
         state.withLock { state in
-            guard let rate = state.settings.rate else { return 0 }
+            guard let rate = state.settings.rate, !state.settings.isExemptFromNodeLimits(host, at: listener)
+            else { return 0 }
             _ = state.arrivals.take(rate, now: now)
             return state.arrivals.wait(rate, now: now)
         }

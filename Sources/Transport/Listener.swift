@@ -149,7 +149,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     }
 
     func accepted(_ socket: Socket) {
-        let wait = limits.noteArrival(now: lane.now)
+        let wait = limits.noteArrival(from: socket.socketAddress.host, at: name, now: lane.now)
         if wait > 0 {
             pause()
             let milliseconds = Int64((wait + 999_999) / 1_000_000)
@@ -161,7 +161,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     /// Gives a connection to a lane, if there may be one more.
     func take(_ socket: Socket) {
         let host = socket.socketAddress.host
-        if let reason = limits.admit(host, now: lane.now) {
+        if let reason = limits.admit(host, at: name, now: lane.now) {
             lane.counters.countRefusal(reason)
             logRefusal(socket.socketAddress, reason)
             return

@@ -22,7 +22,7 @@ final class LaneFixture {
     private let group: LaneGroup
     private let resolver = NameResolver()
     private let copier: ReplicaCopier
-    private let workers = WorkerThreads(limit: 1, name: "test-workers")
+    private let workers = BlockingWork(name: "test-workers")
     private var lanes: BrokerLanes?
     private var listener: Transport.Listener?
 

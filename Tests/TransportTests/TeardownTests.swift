@@ -158,7 +158,7 @@ struct TeardownTests {
         let socket = try listening.accept()
         let configuration = ListenerConfiguration(name: "TEST", address: try listening.localAddress())
         let side = ListenerSide(lane, configuration, limits, .silent) { _ in EchoHandler() }
-        #expect(limits.admit(socket.socketAddress.host, now: 0) == nil)
+        #expect(limits.admit(socket.socketAddress.host, at: "test", now: 0) == nil)
         lane.connectionLoadChanged(by: 1)
         let isTaken = lane.submit {
             // No connection is there, so the lane ends with this turn; what comes after is done by `run`.

@@ -40,7 +40,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
     /// Writes snapshots, so that the lane does not wait for the disk.
-    private let workers: WorkerThreads
+    private let workers: BlockingWork
     private var lastLeaderID: Int32?
 
     var controller: Controller { seat.controller }
@@ -50,7 +50,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     /// Opens the metadata log.
     /// - Parameter endpoints: where the other members of the quorum reach this node.
     init(
-        _ core: LaneCore, feed: MetadataFeed, endpoints: [KRaftVoter.Endpoint], workers: WorkerThreads,
+        _ core: LaneCore, feed: MetadataFeed, endpoints: [KRaftVoter.Endpoint], workers: BlockingWork,
         logger: Logger
     ) throws(ControllerError) {
         self.core = core
@@ -273,11 +273,11 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     func maintain() {
         guard let job = controller.beginMaintenance() else { return }
         let lane = core.lane
-        let isSent = try? workers.submit { [self] in
+        let isSent = workers.submit(for: .metadataSnapshots) { [self] in
             job.write()
             lane.perform { [self] in controller.finish(job) }
         }
-        if isSent == true { return }
+        if isSent { return }
         job.write()
         controller.finish(job)
     }

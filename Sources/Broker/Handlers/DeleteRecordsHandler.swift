@@ -107,7 +107,8 @@ enum DeleteRecordsHandler {
     private static func whenDurable(
         _ deleted: [Deleted], _ context: RequestContext, _ then: @escaping ([Deleted]) -> Void
     ) {
-        guard deleted.contains(where: { $0.write != nil }) else { return then(deleted) }
+        let directories = Set(deleted.compactMap { $0.write?.directoryPath })
+        if directories.isEmpty { return then(deleted) }
         let write = { @Sendable in
             deleted.map { one in
                 var one = one
@@ -117,7 +118,7 @@ enum DeleteRecordsHandler {
                 return one
             }
         }
-        context.broker.awaitDisk(write, then)
+        context.broker.awaitDisk(.directories(directories), write, then)
     }
 
     // MARK: The followers' logs

@@ -32,7 +32,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Nil without a collector.
     let telemetry: LaneTelemetry?
     /// Waits for the disk, so that the lane does not.
-    let workers: WorkerThreads
+    let workers: BlockingWork
     let memory: RequestMemory
     let encoder: ResponseEncoder
     let fetchResponder = FetchResponder()
@@ -73,7 +73,7 @@ final class BrokerLane: @unchecked Sendable {
         let accessPolicy: AccessPolicy?
         let quotaMeters: QuotaMeters
         let copier: ReplicaCopier
-        let workers: WorkerThreads
+        let workers: BlockingWork
         var throttles = ReplicationThrottles()
         var telemetry: NodeTelemetry?
     }
@@ -118,14 +118,15 @@ final class BrokerLane: @unchecked Sendable {
     /// Does work that waits for a disk on another thread, or here if none is available, and hands the result
     /// to `then` on this lane.
     func awaitDisk<Value: Sendable>(
-        _ work: @escaping @Sendable () -> Value, _ then: @escaping (Value) -> Void
+        _ resource: BlockingResource, _ work: @escaping @Sendable () -> Value,
+        _ then: @escaping (Value) -> Void
     ) {
         nonisolated(unsafe) let then = then
-        let isSent = try? workers.submit { [self] in
+        let isSent = workers.submit(for: resource) { [self] in
             let value = work()
             perform { _ in then(value) }
         }
-        if isSent != true { then(work()) }
+        if !isSent { then(work()) }
     }
 
     /// Ties the log storage to the turns of the lane. Before the lane runs.

@@ -14,8 +14,9 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private let broker: BrokerLane
     private let core: LaneCore
     /// Waits for the disk, so that the lane does not.
-    private let workers: WorkerThreads
-    private var isCheckpointing = false
+    private let workers: BlockingWork
+    /// The paths of the log directories whose checkpoints are under way.
+    private var checkpointing: Set<String> = []
     private var isDeleting = false
 
     /// How often logs are offered for compaction, and the metadata for a snapshot.
@@ -24,7 +25,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     /// runs while a disk is full.
     private static let retryMilliseconds: Int64 = 5_000
 
-    init(_ broker: BrokerLane, workers: WorkerThreads) {
+    init(_ broker: BrokerLane, workers: BlockingWork) {
         self.broker = broker
         core = broker.core
         self.workers = workers
@@ -78,7 +79,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // MARK: Retention
 
     private func maintain() {
-        let deleted = core.logs.maintain { work in wait(for: true, work) {} }
+        let deleted = core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
         if !isDeleting { deleteMore(after: deleted) }
     }
 
@@ -94,25 +95,31 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // MARK: Checkpoints
 
     /// A checkpoint needs a sync of each log that was written to, and of the files: another thread waits for
-    /// them.
+    /// them. Each log directory has a round of its own, so that a slow disk delays no other.
     private func checkpoint() {
-        if isCheckpointing { return }
-        isCheckpointing = true
-        let round = core.logs.beginCheckpoint()
-        wait(for: round.needsSync, { round.syncLogs() }) { [self] in take(round) }
+        for opened in core.logs.store.onlineDirectories {
+            let directory = opened.directory
+            guard checkpointing.insert(directory.path).inserted else { continue }
+            let round = core.logs.beginCheckpoint(of: opened)
+            wait(for: directory, if: round.needsSync, { round.syncLogs() }) { [self] in
+                take(round, of: directory)
+            }
+        }
     }
 
-    private func take(_ round: CheckpointRound) {
+    private func take(_ round: CheckpointRound, of directory: LogDirectory) {
         if core.logs.take(round) {
-            core.lane.schedule(afterMilliseconds: Self.breathMilliseconds) { [self] in take(round) }
+            core.lane.schedule(afterMilliseconds: Self.breathMilliseconds) { [self] in
+                take(round, of: directory)
+            }
             return
         }
         let failure = Locked<LogError?>(nil)
         let write = { @Sendable in
             do throws(LogError) { try round.writeFiles() } catch { failure.withLock { $0 = error } }
         }
-        wait(for: round.needsFiles, write) { [self] in
-            isCheckpointing = false
+        wait(for: directory, if: round.needsFiles, write) { [self] in
+            checkpointing.remove(directory.path)
             do throws(LogError) {
                 if let failure = failure.withLock({ $0 }) { throw failure }
                 try core.logs.finish(round)
@@ -125,18 +132,19 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     /// The pause between two steps that occupy the lane.
     private static let breathMilliseconds: Int64 = 2
 
-    /// Runs `work`, if it is needed, on another thread, then `then` on this lane.
+    /// Runs `work`, if it is needed, on the thread of a log directory, then `then` on this lane.
     private func wait(
-        for isNeeded: Bool, _ work: @escaping @Sendable () -> Void, then: @escaping @Sendable () -> Void
+        for directory: LogDirectory, if isNeeded: Bool, _ work: @escaping @Sendable () -> Void,
+        then: @escaping @Sendable () -> Void
     ) {
         guard isNeeded else { return then() }
         let lane = core.lane
-        let isSent = try? workers.submit {
+        let isSent = workers.submit(for: .maintenance(of: directory.path)) {
             work()
             // A lane that has ended has closed its logs, which writes a later checkpoint.
             lane.perform(then)
         }
-        if isSent == true { return }
+        if isSent { return }
         // No thread is available, or the node stops.
         work()
         then()

@@ -57,30 +57,6 @@ extension BrokerConfiguration {
         return result
     }
 
-    /// What listeners are told about connections, by settings and by quotas of addresses.
-    /// - Parameter overrides: see `HostLimits`.
-    static func connectionLimits(
-        _ settings: SettingValues, _ quotas: ClientQuotasImage, overrides: [HostAddress: Int]
-    ) -> ConnectionLimits.Settings {
-        var result = ConnectionLimits.Settings(
-            total: settings[BrokerSettings.maximumConnections],
-            perAddress: settings[BrokerSettings.maximumConnectionsPerAddress])
-        result.overrides = overrides
-        let rate = settings[BrokerSettings.maximumConnectionRate]
-        if rate < Int(Int32.max) { result.rate = Double(rate) }
-        for (entity, values) in quotas.all {
-            guard let part = entity.part(ClientQuotaEntity.address),
-                let rate = values["connection_creation_rate"]
-            else { continue }
-            if let name = part.name {
-                if let host = HostAddress(name) { result.addressRates[host] = rate }
-            } else {
-                result.ratePerAddress = rate
-            }
-        }
-        return result
-    }
-
     var logStore: LogStoreConfiguration {
         var result = LogStoreConfiguration(directoryPaths: directoryPaths)
         result.nodeID = nodeID

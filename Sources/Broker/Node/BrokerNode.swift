@@ -33,8 +33,7 @@ public final class BrokerNode: @unchecked Sendable {
     private let logger: Logger
     private let gaveUp: @Sendable () -> Void
     private let resolver: NameResolver
-    /// Waits for the syncs of checkpoints and snapshots, so that no lane does.
-    private let checkpointer = WorkerThreads(limit: 1, name: "dmq-checkpoint")
+    private let workers = BlockingWork(name: "dmq-disk")
     /// Recovers the logs of a node that has joined its cluster.
     private let joiner = WorkerThreads(limit: 1, name: "dmq-join")
     private var maintenance: [LaneMaintenance] = []
@@ -88,8 +87,8 @@ public final class BrokerNode: @unchecked Sendable {
         resolver = NameResolver()
         let copier = ReplicaCopier(timeSource: timeSource)
         let settings = NodeSettings(
-            configuration.settings, copier: copier,
-            hostLimits: HostLimits(group.lanes[0], checkpointer, logger), logger: logger)
+            configuration, copier: copier,
+            hostLimits: HostLimits(group.lanes[0], resolver, logger), logger: logger)
         self.settings = settings
         Self.checkReplicaSelector(configuration, logger)
         controller = ControllerAccess(group.lanes)
@@ -100,7 +99,7 @@ public final class BrokerNode: @unchecked Sendable {
             quotaMeters: QuotaMeters(
                 windowCount: configuration.settings[BrokerSettings.quotaWindows],
                 windowSeconds: configuration.settings[BrokerSettings.quotaWindowSeconds]),
-            copier: copier, workers: checkpointer,
+            copier: copier, workers: workers,
             telemetry: NodeTelemetry(configuration, clusterID: store.clusterID, logger))
         do throws(IOError) {
             for lane in group.lanes {
@@ -184,10 +183,11 @@ public final class BrokerNode: @unchecked Sendable {
         }
         isolation = Isolation(lanes, fileSystem)
         lanes.first.perform { [self] lane in
+            settings.updateConnectionLimits()
             isolation?.start()
             telemetry?.scheduleMetrics(of: self)
             DirectoryWatch(lane.core, controller, gaveUp: gaveUp).start()
-            NodeTLSWatch(configuration.security.tls.sources, lane.core.lane, checkpointer, logger).start()
+            NodeTLSWatch(configuration.security.tls.sources, lane.core.lane, workers, logger).start()
         }
         for listener in listeners { listener.start() }
         lanes.first.perform { [authentication, configuration] lane in
@@ -197,14 +197,8 @@ public final class BrokerNode: @unchecked Sendable {
         }
         warnAboutOpenListeners()
         if !configuration.security.tls.listeners.isEmpty {
-            logger.log(
-                .info, "TLS listeners started",
-                [
-                    LogField(
-                        "listeners", configuration.security.tls.listeners.keys.sorted().joined(separator: ",")
-                    ),
-                    LogField("encryption", KernelTLS.isOffered ? "kernel" : "process"),
-                ])
+            let names = configuration.security.tls.listeners.keys.sorted().joined(separator: ",")
+            logger.log(.info, "TLS listeners started", [LogField("listeners", names)])
         }
     }
 
@@ -230,7 +224,7 @@ public final class BrokerNode: @unchecked Sendable {
                     let feed = MetadataFeed(
                         lanes.all.map { lane in { news in lane.perform { $0.take(news) } } })
                     let host = try ControllerHost(
-                        lane.core, feed: feed, endpoints: controllerEndpoints, workers: checkpointer,
+                        lane.core, feed: feed, endpoints: controllerEndpoints, workers: workers,
                         logger: logger)
                     controller.start(host)
                     try takeStartupUsers(host)
@@ -354,7 +348,7 @@ public final class BrokerNode: @unchecked Sendable {
             cleaner?.reconfigure(BrokerConfiguration.cleaner(lane.core.settings))
         }
         maintenance = lanes.all.map { lane in
-            LaneMaintenance(lane, workers: checkpointer)
+            LaneMaintenance(lane, workers: workers)
         }
         for (lane, one) in zip(lanes.all, maintenance) {
             lane.perform { lane in
@@ -416,13 +410,14 @@ public final class BrokerNode: @unchecked Sendable {
         lanes.performAndWait { $0.endCoordinators() }
         settings.cleaner?.stop()
         settings.copier.stop()
-        checkpointer.finish()
+        workers.finish()
         telemetry?.finishEncoding()
         group.stop(drainMilliseconds: configuration.drainMilliseconds)
         joiner.finish()
+        // Before anything waits for a token issuer: a supervisor may kill a process that takes long to stop.
+        store.markCleanShutdown(brokerEpoch: brokerEpoch)
         resolver.finish()
         authentication.keys.finish()
-        store.markCleanShutdown(brokerEpoch: brokerEpoch)
         telemetry?.exporter.finish()
     }
 

@@ -13,17 +13,23 @@ final class NodeSettings: @unchecked Sendable {
     let copier: ReplicaCopier
     /// Set when the cleaner threads have started.
     var cleaner: CleanerThreads?
+    private let configuration: BrokerConfiguration
     private let hostLimits: HostLimits
     private let logger: Logger
     private var settings: SettingValues
     private var quotas = ClientQuotasImage()
+    /// The stored limits that have no effect, so that each is logged once.
+    private var ignoredLimits: [String] = []
 
-    init(_ settings: SettingValues, copier: ReplicaCopier, hostLimits: HostLimits, logger: Logger) {
-        self.settings = settings
+    init(_ configuration: BrokerConfiguration, copier: ReplicaCopier, hostLimits: HostLimits, logger: Logger)
+    {
+        self.configuration = configuration
+        settings = configuration.settings
         self.copier = copier
         self.hostLimits = hostLimits
         self.logger = logger
-        limits = ConnectionLimits(BrokerConfiguration.connectionLimits(settings, quotas, overrides: [:]))
+        limits = ConnectionLimits(
+            configuration.connectionLimits(settings, quotas) { HostAddress($0).map { [$0] } ?? [] })
     }
 
     func update(_ new: SettingValues, _ quotas: ClientQuotasImage) {
@@ -40,11 +46,17 @@ final class NodeSettings: @unchecked Sendable {
     }
 
     /// New limits apply to new connections.
-    private func updateConnectionLimits() {
-        let overrides = hostLimits.overrides(settings[BrokerSettings.connectionLimits]) { [weak self] in
-            self?.updateConnectionLimits()
+    func updateConnectionLimits() {
+        var new = configuration.connectionLimits(settings, quotas) { name in
+            hostLimits.addresses(of: name) { [weak self] in self?.updateConnectionLimits() }
         }
-        let new = BrokerConfiguration.connectionLimits(settings, quotas, overrides: overrides)
+        let ignored = configuration.preventLockOut(&new)
+        for name in ignored where !ignoredLimits.contains(name) {
+            logger.log(
+                .warn, "a stored limit of 0 is ignored: it would refuse every connection",
+                [LogField("setting", name), LogField("hint", "docs/quotas.md, Connections")])
+        }
+        ignoredLimits = ignored
         if limits.settings != new { limits.settings = new }
     }
 }

@@ -10,7 +10,7 @@ final class NodeTLSWatch: @unchecked Sendable {
 
     private let sources: [TLSKeySource]
     private let lane: Lane
-    private let workers: WorkerThreads
+    private let workers: BlockingWork
     private let logger: Logger
     /// The state of all files of a source, in the order of `sources`.
     private var known: [[FileState?]]
@@ -25,7 +25,7 @@ final class NodeTLSWatch: @unchecked Sendable {
     private static let intervalMilliseconds: Int64 = 2_000
 
     /// - Parameter workers: threads that may wait for the disk.
-    init(_ sources: [TLSKeySource], _ lane: Lane, _ workers: WorkerThreads, _ logger: Logger) {
+    init(_ sources: [TLSKeySource], _ lane: Lane, _ workers: BlockingWork, _ logger: Logger) {
         self.sources = sources
         self.lane = lane
         self.workers = workers
@@ -37,12 +37,12 @@ final class NodeTLSWatch: @unchecked Sendable {
     func start() {
         if sources.isEmpty { return }
         lane.schedule(afterMilliseconds: Self.intervalMilliseconds) { [self] in
-            let isSubmitted = try? workers.submit { [self] in
+            let isSubmitted = workers.submit(for: .certificates) { [self] in
                 check()
                 _ = lane.submit { [self] in start() }
             }
             // More jobs wait than may: the next turn tries again.
-            if isSubmitted != true { start() }
+            if !isSubmitted { start() }
         }
     }
 

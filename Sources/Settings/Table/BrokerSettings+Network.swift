@@ -43,13 +43,18 @@ extension BrokerSettings {
         meaning: "how many connections may wait to be accepted; the kernel's somaxconn limits it")
     public static let maximumConnections = BrokerSetting<Int>(
         "max.connections", default: Int(Int32.max), .atLeast(0), .none, .clusterWide,
-        meaning: "how many connections the node has at most; more are closed at once")
+        meaning:
+            "how many connections the node has at most; more are closed at once, except at the listeners of nodes"
+    )
     public static let maximumConnectionsPerAddress = BrokerSetting<Int>(
         "max.connections.per.ip", default: Int(Int32.max), .atLeast(0), .none, .clusterWide,
         meaning: "how many connections one address has at most; more are closed at once")
     public static let connectionLimits = BrokerSetting<[ConnectionLimit]>(
         "max.connections.per.ip.overrides", default: [], .any, .none, .clusterWide,
         meaning: "the same for single addresses, each `ADDRESS:COUNT`")
+    public static let exemptHosts = BrokerSetting<[String]>(
+        "dmq.connections.exempt.hosts", default: [],
+        meaning: "addresses or host names to which no limit of connections applies")
     public static let maximumConnectionRate = BrokerSetting<Int>(
         "max.connection.creation.rate", default: Int(Int32.max), .atLeast(1), .none, .clusterWide,
         meaning: "how many connections are accepted a second; more wait")
@@ -85,7 +90,7 @@ extension BrokerSettings {
             socketSendBufferBytes.descriptor, socketReceiveBufferBytes.descriptor,
             socketRequestMaximumBytes.descriptor, socketListenBacklog.descriptor,
             maximumConnections.descriptor, maximumConnectionsPerAddress.descriptor,
-            connectionLimits.descriptor, maximumConnectionRate.descriptor,
+            connectionLimits.descriptor, exemptHosts.descriptor, maximumConnectionRate.descriptor,
             connectionsMaximumIdleMilliseconds.descriptor,
             connectionsMaximumStallMilliseconds.descriptor, queuedMaximumRequests.descriptor,
             queuedMaximumRequestBytes.descriptor, requestElements.descriptor,

@@ -119,7 +119,8 @@ public struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
     /// stands for every address of this machine.
     ///
     /// Waits for name servers: not for a lane's thread.
-    /// - Throws: `noSuchFile` when there is no such name.
+    /// - Throws: `noSuchFile` when there is no such name, `connectionTimedOut` when the name servers do
+    ///   not answer or fail.
     public static func resolve(host: String, port: UInt16) throws(IOError) -> [SocketAddress] {
         if host.isEmpty { return [SocketAddress(.any, port: port)] }
         if let address = HostAddress(host) { return [SocketAddress(address, port: port)] }
@@ -128,7 +129,10 @@ public struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         wish.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var found: UnsafeMutablePointer<addrinfo>?
         let status = getaddrinfo(host, nil, &wish, &found)
-        guard status == 0 else { throw IOError(.resolve, host, .noSuchFile) }
+        guard status == 0 else {
+            let isTemporary = status == EAI_AGAIN || status == EAI_FAIL || status == EAI_SYSTEM
+            throw IOError(.resolve, host, isTemporary ? .connectionTimedOut : .noSuchFile)
+        }
         defer { freeaddrinfo(found) }
         var addresses: [SocketAddress] = []
         var next = found

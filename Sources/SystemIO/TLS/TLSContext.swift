@@ -32,7 +32,7 @@ public final class TLSContext: @unchecked Sendable {
                 setting: "ssl.*", reason: "OpenSSL cannot be used: \(TLSErrors.takeAll()?.text ?? "")")
         }
         self.handle = handle
-        dmq_tls_set_modes(handle, KernelTLS.isOffered ? 1 : 0, Self.readByteCount)
+        dmq_tls_set_modes(handle, Self.readByteCount)
         dmq_tls_set_versions(
             handle, Self.number(configuration.versions.lowerBound),
             Self.number(configuration.versions.upperBound))

@@ -177,21 +177,6 @@ public final class TLSSession: @unchecked Sendable {
         return .moved(sent)
     }
 
-    /// Whether the kernel encrypts, so that `sendFile` can be used.
-    public var sendsFiles: Bool { KernelTLS.isOffered && dmq_tls_kernel_sends(handle) == 1 }
-
-    /// Sends a part of a file without copying it through the process.
-    /// - Returns: `ended` when the file has no byte at `position`.
-    public func sendFile(_ file: any File, position: Int64, byteCount: Int) -> TransferOutcome {
-        guard let file = file as? PosixFile else {
-            invariantFailed("\(file.path) is not a file of the kernel's, which alone it can send")
-        }
-        ERR_clear_error()
-        let answer = SSL_sendfile(handle, file.descriptor, off_t(position), byteCount, 0)
-        if answer > 0 { return .moved(answer) }
-        return answer == 0 ? .ended : outcome(0, 0)
-    }
-
     /// Tells the peer that nothing more comes. Does not wait.
     public func finishSending() {
         if !isEstablished || failure != nil { return }

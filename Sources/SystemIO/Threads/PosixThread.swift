@@ -2,7 +2,7 @@ internal import Base
 internal import CLinux
 internal import Glibc
 
-/// A thread of the operating system with a name. Must be joined, exactly once, before it is let go of.
+/// A thread of the operating system with a name. Must be joined or detached, exactly once.
 struct PosixThread: ~Copyable, Sendable {
     private let identifier: pthread_t
 
@@ -27,6 +27,12 @@ struct PosixThread: ~Copyable, Sendable {
     consuming func join() {
         let status = pthread_join(identifier, nil)
         invariant(status == 0, "pthread_join: \(Errno(rawValue: status))")
+    }
+
+    /// Lets the thread end by itself.
+    consuming func detach() {
+        let status = pthread_detach(identifier)
+        invariant(status == 0, "pthread_detach: \(Errno(rawValue: status))")
     }
 
     private final class Body: Sendable {
@@ -71,5 +77,10 @@ public final class JoinableThread {
     /// Waits for the thread's end; at once when somebody did before.
     public func join() {
         if let started = thread.take() { started.join() }
+    }
+
+    /// Lets the thread end by itself.
+    func detach() {
+        if let started = thread.take() { started.detach() }
     }
 }

@@ -95,14 +95,22 @@ public final class WorkerThreads: @unchecked Sendable {
     /// Waits until all jobs are done, those that wait included, and ends the threads. Not to be called from a
     /// job.
     public func finish() {
-        let started = monitor.locked {
+        for thread in takeThreads() { thread.join() }
+    }
+
+    /// As `finish`, but without waiting: the threads end when the jobs are done.
+    func detach() {
+        for thread in takeThreads() { thread.detach() }
+    }
+
+    private func takeThreads() -> [JoinableThread] {
+        monitor.locked {
             isFinishing = true
             monitor.wakeAll()
             let all = threads
             threads = []
             return all
         }
-        for thread in started { thread.join() }
     }
 
     /// Runs `body` for 0, 1, ... `count - 1` on up to `threads` threads, the caller's among them, and comes

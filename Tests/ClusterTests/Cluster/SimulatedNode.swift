@@ -26,7 +26,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     private let queues: [SimulatedAppendQueue]
     private let controller: ControllerAccess
     /// Has ended from the start: the lane itself does at once what would be handed to other threads.
-    private let workers = WorkerThreads(limit: 1, name: "simulated")
+    private let workers = BlockingWork(name: "simulated")
     private let cleaning: SimulatedCleaning
     private let logger: Logger
     private var maintenance: [LaneMaintenance] = []
@@ -106,7 +106,9 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         process.accept = { socket in
             let side = sides[next % sides.count]
             next += 1
-            if limits.admit(socket.socketAddress.host, now: side.lane.now) != nil { return }
+            if limits.admit(socket.socketAddress.host, at: side.listenerName, now: side.lane.now) != nil {
+                return
+            }
             side.lane.connectionLoadChanged(by: 1)
             _ = side.lane.submit { side.begin(socket) }
         }

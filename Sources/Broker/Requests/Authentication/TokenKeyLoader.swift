@@ -3,14 +3,15 @@ internal import Security
 internal import SystemIO
 internal import Transport
 
-/// Loads the keys that tokens are checked with and derives those of delegation tokens, on a thread of its
-/// own: an issuer may take seconds to answer. Shared by all lanes.
+/// Loads the keys that tokens are checked with and derives those of delegation tokens, on other threads: an
+/// issuer may take seconds to answer, and must not delay the logins of another. Shared by all lanes.
 final class TokenKeyLoader: Sendable {
-    /// Logins that wait for keys; more are decided with the keys at hand. Each holds a token, which is at
+    /// Logins that wait for the keys of one issuer; more are decided with the keys at hand. Each holds a token, which is at
     /// most as large as a request before authentication.
     private static let waitingLimit = 256
 
-    private let threads = WorkerThreads(limit: 1, queueLimit: waitingLimit, name: "dmq-token-keys")
+    /// A queue for each verifier, and one under nil for delegation tokens.
+    private let threads = SerialWorkers<ObjectIdentifier?>(queueLimit: waitingLimit, name: "dmq-token-keys")
     private let isFinishing = Locked(false)
 
     /// Loads keys, then calls `completion` on the lane, whether it has worked or not.
@@ -21,6 +22,7 @@ final class TokenKeyLoader: Sendable {
     ) -> Bool {
         let (log, clock, askedAt) = (core.logger, core.lane.timeSource, core.lane.now)
         return perform(
+            for: tokens,
             {
                 do throws(TokenError) {
                     try tokens.loadKeys(for: message, askedAt: askedAt, clock)
@@ -31,22 +33,23 @@ final class TokenKeyLoader: Sendable {
     }
 
     /// Does work that takes too long for a lane, then calls `completion` on the lane.
+    /// - Parameter tokens: the verifier whose issuer the work waits for; nil: it waits for none.
     /// - Returns: false if too many logins wait; nothing is called then.
     func perform(
-        _ work: @escaping @Sendable () -> Void, _ core: LaneCore, _ completion: @escaping () -> Void
+        for tokens: TokenVerifier? = nil, _ work: @escaping @Sendable () -> Void, _ core: LaneCore,
+        _ completion: @escaping () -> Void
     ) -> Bool {
         let lane = core.lane
         // The closure is created and called on the lane; the thread only passes it on.
         nonisolated(unsafe) let carried = completion
-        let isTaken = try? threads.submit { [isFinishing] in
+        return threads.submit(for: tokens.map(ObjectIdentifier.init)) { [isFinishing] in
             if isFinishing.withLock({ $0 }) { return }
             work()
             _ = lane.submit { carried() }
         }
-        return isTaken == true
     }
 
-    /// Waits for the request to an issuer that is under way.
+    /// Waits for the requests to issuers that are under way.
     func finish() {
         isFinishing.withLock { $0 = true }
         threads.finish()

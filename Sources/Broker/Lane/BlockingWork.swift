@@ -1,0 +1,15 @@
+internal import SystemIO
+
+/// The threads of a node that wait for disks, so that no lane does.
+typealias BlockingWork = SerialWorkers<BlockingResource>
+
+/// What a job of `BlockingWork` waits for. Each has a queue of its own, so a slow disk delays only the jobs
+/// that use it.
+enum BlockingResource: Hashable, Sendable {
+    /// A log directory, for its checkpoints and for removing files.
+    case maintenance(of: String)
+    /// The log directories that the response to a request waits for.
+    case directories(Set<String>)
+    case metadataSnapshots
+    case certificates
+}
