@@ -243,7 +243,7 @@ let package = Package(
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
                 "Transport", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators",
                 "Security", "Broker", "SimulationKit",
-                "CAllocationCounter",
+                "CAllocationCounter", "ProtocolSchema",
             ]),
         tests(
             "DMQClientTests",
@@ -251,7 +251,8 @@ let package = Package(
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
                 "DMQClient", "EmbeddedBroker",
             ]),
-        tests("AdminHTTPTests", ["Base", "RecordFormat", "AdminHTTP", "dmq"], exclude: ["clients"]),
+        tests(
+            "AdminHTTPTests", ["Base", "RecordFormat", "Settings", "AdminHTTP", "dmq"], exclude: ["clients"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",

@@ -140,9 +140,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     }
 
     private func moment(afterMilliseconds milliseconds: Int64) -> UInt64 {
-        let (length, overflows) = UInt64(max(milliseconds, 0)).multipliedReportingOverflow(by: 1_000_000)
-        let (sum, isPast) = timeSource.monotonicNanoseconds().addingReportingOverflow(length)
-        return overflows || isPast ? .max : sum
+        timeSource.monotonicNanoseconds().adding(milliseconds: milliseconds)
     }
 
     /// Only with the lock held.
@@ -193,7 +191,9 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
                 if answeringCount == 0 && isStopping { monitor.wakeAll() }
             }
             connection.isReading = false
-            bound(connection, milliseconds: settings.idleMilliseconds + settings.requestMilliseconds)
+            bound(
+                connection,
+                milliseconds: settings.idleMilliseconds.addingSaturated(settings.requestMilliseconds))
         }
     }
 
@@ -213,7 +213,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             socket = try node.connect(
                 listener: connection.listener, local: local, peer: connection.socket.socketAddress,
                 peerSubject: connection.socket.peerSubject)
-            try socket.setPatience(milliseconds: settings.requestMilliseconds * 2)
+            try socket.setPatience(milliseconds: settings.requestMilliseconds.multipliedSaturated(by: 2))
         } catch {
             throw .unavailable("The node cannot take a request now: \(error).", hint: "Try again later.")
         }

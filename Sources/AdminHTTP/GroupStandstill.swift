@@ -31,7 +31,7 @@ enum GroupStandstill: String, CaseIterable {
         guard let committed = progress.committedMilliseconds, let next = progress.nextMilliseconds else {
             return false
         }
-        return now - committed >= patience && now - next >= patience
+        return now.subtractingSaturated(max(committed, next)) >= patience
     }
 
     /// - Parameter group: nil if it is not known.

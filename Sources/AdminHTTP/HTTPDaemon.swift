@@ -14,7 +14,7 @@ struct HTTPDaemon {
         var settings = dmq_http_settings()
         // The server counts them; here only against a mistake of ours.
         settings.connections = UInt32(clamping: server.settings.connectionCount + 16)
-        settings.idle_seconds = UInt32(clamping: (server.settings.idleMilliseconds + 999) / 1000)
+        settings.idle_seconds = UInt32(clamping: server.settings.idleMilliseconds.addingSaturated(999) / 1000)
         settings.connection_memory = 32 << 10
         settings.stack_size = 512 << 10
         settings.context = Unmanaged.passUnretained(server).toOpaque()

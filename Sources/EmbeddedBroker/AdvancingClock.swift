@@ -9,10 +9,10 @@ final class AdvancingClock: TimeSource {
     func advance(milliseconds: Int64) { skippedMilliseconds.withLock { $0 += milliseconds } }
 
     func monotonicNanoseconds() -> UInt64 {
-        system.monotonicNanoseconds() + UInt64(skippedMilliseconds.withLock { $0 }) * 1_000_000
+        system.monotonicNanoseconds().adding(milliseconds: skippedMilliseconds.withLock { $0 })
     }
 
     func wallClockMilliseconds() -> Int64 {
-        system.wallClockMilliseconds() + skippedMilliseconds.withLock { $0 }
+        system.wallClockMilliseconds().addingSaturated(skippedMilliseconds.withLock { $0 })
     }
 }

@@ -263,10 +263,12 @@ public final class LogDirectory: @unchecked Sendable {
         switch room {
         case .enough: return space.available < reserveByteCount ? .reserve : .enough
         case .reserve:
-            return space.available < reserveByteCount + Self.reopenByteCount ? .reserve : .enough
+            return space.available < reserveByteCount.addingSaturated(Self.reopenByteCount)
+                ? .reserve : .enough
         case .none:
             if space.available < Self.reopenByteCount { return .none }
-            return space.available < reserveByteCount + Self.reopenByteCount ? .reserve : .enough
+            return space.available < reserveByteCount.addingSaturated(Self.reopenByteCount)
+                ? .reserve : .enough
         }
     }
 

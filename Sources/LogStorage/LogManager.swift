@@ -136,7 +136,8 @@ public final class LogManager: RecoveryPointKeeper {
         try log.place.move(to: LogLayout.path(log.directory.path, name))
         deletions.append(
             Deletion(
-                path: log.path, directory: log.directory, dueMilliseconds: lane.monotonicMilliseconds + delay)
+                path: log.path, directory: log.directory,
+                dueMilliseconds: lane.monotonicMilliseconds.addingSaturated(delay))
         )
     }
 
@@ -218,7 +219,7 @@ public final class LogManager: RecoveryPointKeeper {
     /// - Returns: the shortest `flush.ms` of all logs; nil: none has one.
     @discardableResult
     public func flushOverdue(interval: Int64) -> Int64? {
-        let next = lane.monotonicMilliseconds + UInt64(max(interval, 0))
+        let next = lane.monotonicMilliseconds.addingSaturated(UInt64(clamping: interval))
         var shortest = Int64.max
         for log in logs.values where log.configuration.flushMilliseconds < Int64.max {
             shortest = min(shortest, log.configuration.flushMilliseconds)

@@ -292,7 +292,9 @@ struct LogRecovery {
         while true {
             switch try scanner.next() {
             case .batch(let header, _):
-                if header.baseOffset > nextOffset || header.recordCount != header.lastOffsetDelta + 1 {
+                if header.baseOffset > nextOffset
+                    || Int64(header.recordCount) != Int64(header.lastOffsetDelta) + 1
+                {
                     hasGaps = true
                 }
                 nextOffset = header.nextOffset

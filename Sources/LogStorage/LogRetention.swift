@@ -40,7 +40,7 @@ enum LogRetention {
     ) -> Bool {
         guard configuration.cleanupPolicy.contains(.delete) else { return false }
         let time = configuration.retentionMilliseconds
-        if time >= 0, now.rawValue - segment.newestMilliseconds > time { return true }
+        if time >= 0, now.rawValue.subtractingSaturated(segment.newestMilliseconds) > time { return true }
         let size = configuration.retentionByteCount
         return size >= 0 && total - segment.byteCount >= size
     }
@@ -94,7 +94,7 @@ extension PartitionLog {
         let time = configuration.retentionMilliseconds
         guard configuration.cleanupPolicy.contains(.delete), time >= 0,
             segment.newestMilliseconds > now.rawValue,
-            now.rawValue - written > time
+            now.rawValue.subtractingSaturated(written) > time
         else { return }
         logger.log(
             .warn, "segments kept because of a record timestamp in the future",
@@ -120,7 +120,7 @@ extension PartitionLog {
         // A cut that waits for room comes first: what is known of producers may go beyond it.
         guard configuration.cleanupPolicy.contains(.delete), time >= 0, active.byteCount > 0,
             cutTarget == nil, commit.queuedEndOffset == highWatermark,
-            now.rawValue - (try newestMilliseconds(of: active)) > time
+            now.rawValue.subtractingSaturated(try newestMilliseconds(of: active)) > time
         else { return }
         try roll(now: now)
     }

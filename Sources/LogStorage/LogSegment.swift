@@ -325,9 +325,9 @@ final class LogSegment {
     /// time.
     private func age(at timestamp: Timestamp, now: Timestamp) -> Int64 {
         if let firstTimestamp, firstTimestamp.rawValue >= 0, timestamp.rawValue >= 0 {
-            return timestamp.rawValue - firstTimestamp.rawValue
+            return timestamp.rawValue.subtractingSaturated(firstTimestamp.rawValue)
         }
-        return now.rawValue - createdMilliseconds
+        return now.rawValue.subtractingSaturated(createdMilliseconds)
     }
 
     /// The largest record timestamp; read from the time index where the segment has not been scanned.

@@ -331,8 +331,8 @@ extension PartitionLog {
         guard configuration.timestampType == .createTime, times.latest != .none else { return }
         let before = configuration.timestampBeforeMaximumMilliseconds
         let after = configuration.timestampAfterMaximumMilliseconds
-        let earliest = Timestamp(before > now.rawValue ? 0 : now.rawValue - before)
-        let latest = Timestamp(after > Int64.max - now.rawValue ? Int64.max : now.rawValue + after)
+        let earliest = Timestamp(max(now.rawValue.subtractingSaturated(before), 0))
+        let latest = Timestamp(now.rawValue.addingSaturated(after))
         let worst = times.latest > latest ? times.latest : times.earliest
         guard worst <= latest, worst >= earliest || worst == .none else {
             throw .timestampOutOfRange(timestamp: worst, now: now, earliest: earliest, latest: latest)

@@ -233,7 +233,8 @@ extension PartitionLog {
         // The entry's batch is the first to reach its timestamp, so everything before it lies below the
         // target.
         let from =
-            try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue - 1))?.offset
+            try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
+            .offset
             ?? segment.baseOffset
         let position = try segment.offsetIndex().floor(offset: from)?.position ?? 0
         var scanner = try segment.scanner(

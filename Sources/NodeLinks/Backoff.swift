@@ -16,12 +16,12 @@ public struct Backoff: Sendable {
 
     /// The pause after one more failure, in milliseconds.
     public mutating func next(_ random: inout SeededGenerator) -> Int64 {
-        // More than 20 doublings could overflow, and no maximum is that large.
-        let doubled = first << Int64(min(failures, 20))
+        // No maximum needs more than 20 doublings.
+        let doubled = first.multipliedSaturated(by: 1 << min(failures, 20))
         failures += 1
         let pause = min(doubled, longest)
-        let spread = UInt64(pause * 2 / 5 + 1)
-        return max(1, pause - pause / 5 + Int64(random.next() % spread))
+        let spread = UInt64(pause.multipliedSaturated(by: 2) / 5 + 1)
+        return max(1, (pause - pause / 5).addingSaturated(Int64(random.next() % spread)))
     }
 
     /// Begins with the first pause again.

@@ -78,6 +78,7 @@ public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
     case twoLeaders(epoch: RaftEpoch, known: Int32, other: Int32)
     case truncationBelowHighWatermark(to: RaftOffset, highWatermark: RaftOffset)
     case snapshotBelowHighWatermark(SnapshotID, highWatermark: RaftOffset)
+    case noEpochLeft(RaftEpoch)
 
     public var description: String {
         switch self {
@@ -87,6 +88,8 @@ public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
             "the leader's log parts from this one at \(offset), below the high watermark \(highWatermark)"
         case .snapshotBelowHighWatermark(let id, let highWatermark):
             "the leader's snapshot \(id) ends below the high watermark \(highWatermark)"
+        case .noEpochLeft(let epoch):
+            "no election can follow epoch \(epoch); restore the cluster from a backup"
         }
     }
 }

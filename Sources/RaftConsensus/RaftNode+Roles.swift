@@ -61,6 +61,7 @@ extension RaftNode {
 
     /// Begins an epoch and votes for itself in it.
     mutating func becomeCandidate() {
+        if promise.epoch >= .last { return halt(.noEpochLeft(promise.epoch)) }
         leaveRole()
         promise(QuorumPromise(epoch: promise.epoch.next, voted: replica))
         ballot = Ballot(granted: [replica.id])

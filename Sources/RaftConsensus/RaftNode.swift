@@ -76,6 +76,7 @@ public struct RaftNode: Sendable {
         electionDeadline = now
         fetching = FetchAttempt(notBefore: now)
         lastRequest = self.generator.next()
+        leaveUnusableEpoch()
         // A log that has seen more than the promise tells that the promise is an old one.
         if log.end.epoch > promise.epoch { self.promise(QuorumPromise(epoch: log.end.epoch)) }
         // Whoever led or voted for itself before takes part in that epoch no more: what it had appended may
@@ -147,7 +148,7 @@ public struct RaftNode: Sendable {
     public mutating func step(_ message: RaftMessage, now: Duration) {
         if fault != nil || message.receiver != replica.id || message.sender == replica.id { return }
         pass(to: now)
-        if effects.isFull { return }
+        if effects.isFull || refusesEpoch(of: message) { return }
         switch message.body {
         case .vote(let request): handle(request, message)
         case .voteAnswer(let answer): handle(answer, message)

@@ -71,7 +71,7 @@ public final class SnapshotJob: @unchecked Sendable {
             guard let attributes = try files.attributes(of: id) else { continue }
             byteCount += attributes.byteCount
             let isWithinSize = retention.byteCount < 0 || byteCount <= retention.byteCount
-            let age = now.rawValue - attributes.modifiedMilliseconds
+            let age = now.rawValue.subtractingSaturated(attributes.modifiedMilliseconds)
             let isYoung = retention.milliseconds < 0 || age <= retention.milliseconds
             guard kept < Self.keptCount || isWithinSize && isYoung else { break }
             kept += 1

@@ -1,3 +1,5 @@
+public import Base
+
 /// The place of a record in a partition: 0, 1, 2, ... without regard to bytes.
 public struct Offset: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     public let rawValue: Int64
@@ -11,7 +13,10 @@ public struct Offset: RawRepresentable, Hashable, Comparable, Sendable, CustomSt
     @inlinable public static func + (left: Offset, right: Int64) -> Offset { Offset(left.rawValue + right) }
     @inlinable public static func - (left: Offset, right: Int64) -> Offset { Offset(left.rawValue - right) }
     /// The number of offsets from `right` up to, not including, `left`.
-    @inlinable public static func - (left: Offset, right: Offset) -> Int64 { left.rawValue - right.rawValue }
+    /// Saturates, because clients may commit any number as an offset.
+    @inlinable public static func - (left: Offset, right: Offset) -> Int64 {
+        left.rawValue.subtractingSaturated(right.rawValue)
+    }
 
     public var description: String { String(rawValue) }
 }

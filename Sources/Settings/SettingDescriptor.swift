@@ -25,8 +25,7 @@ public struct SettingSynonym: Sendable, Equatable {
     func converted(_ text: String) -> String {
         guard conversion != .none, let number = Int64(trimmed(text)) else { return text }
         if number < 0 { return "-1" }
-        let (product, overflow) = number.multipliedReportingOverflow(by: conversion.rawValue)
-        return String(overflow ? Int64.max : product)
+        return String(number.multipliedSaturated(by: conversion.rawValue))
     }
 }
 

@@ -8,7 +8,7 @@ public final class SystemClock: TimeSource {
     /// Nanoseconds since the machine started, not counting sleep (CLOCK_MONOTONIC).
     public func monotonicNanoseconds() -> UInt64 {
         let now = Self.read(CLOCK_MONOTONIC)
-        return UInt64(now.tv_sec) * 1_000_000_000 + UInt64(now.tv_nsec)
+        return UInt64.nanoseconds(seconds: now.tv_sec) + UInt64(now.tv_nsec)
     }
 
     public func wallClockMilliseconds() -> Int64 {
@@ -21,13 +21,5 @@ public final class SystemClock: TimeSource {
         let error = SystemCall.once { clock_gettime(clock, &now) }
         invariant(error == nil, "clock \(clock) cannot be read: \(String(describing: error))")
         return now
-    }
-}
-
-extension UInt64 {
-    /// The sum, or the greatest number when there is no room for it.
-    func addingSaturated(_ other: UInt64) -> UInt64 {
-        let (sum, isTooBig) = addingReportingOverflow(other)
-        return isTooBig ? .max : sum
     }
 }

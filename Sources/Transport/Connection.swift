@@ -285,13 +285,3 @@ public final class Connection: @unchecked Sendable {
 
     var isAdoptedByHTTP: Bool { owner?.adoptHTTP(self) ?? false }
 }
-
-extension UInt64 {
-    /// The moment so many milliseconds later; the end of time when that is too far.
-    func adding(milliseconds: Int64) -> UInt64 {
-        let (length, overflows) = UInt64(Swift.max(milliseconds, 0)).multipliedReportingOverflow(
-            by: 1_000_000)
-        let (sum, isPast) = addingReportingOverflow(length)
-        return overflows || isPast ? .max : sum
-    }
-}

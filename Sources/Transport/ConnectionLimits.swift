@@ -115,7 +115,8 @@ struct ArrivalRate: Sendable {
     mutating func wait(_ perSecond: Double, now: UInt64) -> UInt64 {
         refill(perSecond, now: now)
         let missing = 1 - (left ?? 0)
-        return missing > 0 ? UInt64((missing / perSecond * 1e9).rounded(.up)) : 0
+        // A quota may be so close to 0 that the wait fits no integer.
+        return missing > 0 ? UInt64(exactly: (missing / perSecond * 1e9).rounded(.up)) ?? .max : 0
     }
 
     private mutating func refill(_ perSecond: Double, now: UInt64) {

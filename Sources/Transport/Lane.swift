@@ -205,16 +205,14 @@ public final class Lane: @unchecked Sendable {
 
     /// `now` and so many milliseconds.
     public func moment(afterMilliseconds delay: Int64) -> UInt64 {
-        let (length, overflows) = UInt64(max(delay, 0)).multipliedReportingOverflow(by: 1_000_000)
-        let (sum, isPast) = now.addingReportingOverflow(length)
-        return overflows || isPast ? UInt64.max : sum
+        now.adding(milliseconds: delay)
     }
 
     /// The next multiple of a period on the monotonic clock. Periodic duties that are scheduled for it share
     /// one wake-up, which costs an idle lane more than the duties do.
     public func nextMoment(everyMilliseconds period: Int64) -> UInt64 {
-        let length = UInt64(period) * 1_000_000
-        return (now / length + 1) * length
+        let length = UInt64.nanoseconds(milliseconds: max(period, 1))
+        return (now / length + 1).multipliedSaturated(by: length)
     }
 
     /// Has the next turn not wait. Whether it `isQuiet` then says whether more has come meanwhile.
@@ -317,7 +315,8 @@ public final class Lane: @unchecked Sendable {
             sleepDeadline = deadline
             let left = deadline > now ? deadline - now : 0
             if left == 0 { return 0 }
-            wait = min(wait ?? .max, left)
+            // The kernel adds the wait to its clock in 63 bits.
+            wait = min(wait ?? .max, left, UInt64(Int64.max / 2))
             // The clock has gone on when the wait is over.
             knownNow = nil
         }

@@ -152,7 +152,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
         let wait = limits.noteArrival(now: lane.now)
         if wait > 0 {
             pause()
-            let milliseconds = Int64((wait + 999_999) / 1_000_000)
+            let milliseconds = wait.millisecondsRoundedUp
             lane.schedule(afterMilliseconds: milliseconds) { [weak self] in self?.start() }
         }
         take(socket)

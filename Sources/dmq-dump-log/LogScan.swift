@@ -42,7 +42,7 @@ struct LogScan {
         self.extent = extent
         self.position = position
         largestOffset = Offset(
-            extent.baseOffset.rawValue.addingReportingOverflow(Int64(Int32.max)).partialValue)
+            extent.baseOffset.rawValue.addingSaturated(Int64(Int32.max)))
         expectedOffset = extent.baseOffset
         previousExpectedOffset = extent.baseOffset
         searchBudget = Self.searchByteCount + 4 * reader.byteCount

@@ -19,7 +19,8 @@ struct LogSeek {
     func position(of start: DumpOptions.Start) throws(IOError) -> Int64 {
         switch start {
         case .beginning: return 0
-        case .offset(let offset): return try position(ofOffset: offset.rawValue - segment.baseOffset.rawValue)
+        case .offset(let offset):
+            return try position(ofOffset: offset.rawValue.subtractingSaturated(segment.baseOffset.rawValue))
         case .timestamp(let timestamp):
             guard segment.present.contains(.timeIndex) else { return 0 }
             let entries = try TimeEntries(segment.path(.timeIndex), fileSystem)
@@ -43,7 +44,7 @@ struct LogSeek {
         guard position > 0, position < reader.byteCount,
             case .success(let header) = try reader.header(at: position),
             header.baseOffset.rawValue >= segment.baseOffset.rawValue,
-            header.baseOffset.rawValue - segment.baseOffset.rawValue <= relativeOffset,
+            header.baseOffset.rawValue.subtractingSaturated(segment.baseOffset.rawValue) <= relativeOffset,
             try reader.checksum(of: header, at: position) == header.crc
         else { return 0 }
         return position

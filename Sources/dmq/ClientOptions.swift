@@ -55,7 +55,7 @@ enum ClientOptions {
         var configuration = try properties.configuration(
             bootstrapServers: bootstrapServers(command.textIfGiven("bootstrap"), properties),
             clientID: (hasID ? nil : properties.clientID) ?? command.text("client-id"))
-        let milliseconds = max(1, Self.milliseconds(command.duration("timeout")))
+        let milliseconds = max(1, command.duration("timeout").wholeMilliseconds)
         configuration.apiMilliseconds = milliseconds
         configuration.requestMilliseconds = min(30_000, milliseconds)
         configuration.connectMilliseconds = min(10_000, milliseconds)
@@ -103,19 +103,12 @@ enum ClientOptions {
     private static func environment(_ name: String) -> String? {
         ProcessEnvironment.value(name).flatMap { $0.isEmpty ? nil : $0 }
     }
-
-    static func milliseconds(_ duration: Duration) -> Int64 {
-        let (seconds, attoseconds) = duration.components
-        let (product, overflows) = seconds.multipliedReportingOverflow(by: 1000)
-        return overflows
-            ? .max : product.addingReportingOverflow(attoseconds / 1_000_000_000_000_000).partialValue
-    }
 }
 
 extension Admin {
     /// Calls that end together after the command's `--timeout`.
     init(_ client: Client, _ command: ParsedCommand) {
-        self = Admin(client).within(milliseconds: ClientOptions.milliseconds(command.duration("timeout")))
+        self = Admin(client).within(milliseconds: command.duration("timeout").wholeMilliseconds)
     }
 }
 

@@ -134,8 +134,8 @@ struct ProduceOptions {
         let acknowledgements: [String: Acknowledgement] = ["0": .none, "1": .leader, "all": .all]
         configuration.acknowledgement = acknowledgements[command.text("acks")] ?? .all
         configuration.batchByteCount = Int(min(command.byteCount("batch"), 1 << 30))
-        configuration.lingerMilliseconds = ClientOptions.milliseconds(command.duration("linger"))
-        let timeout = ClientOptions.milliseconds(command.duration("timeout"))
+        configuration.lingerMilliseconds = command.duration("linger").wholeMilliseconds
+        let timeout = command.duration("timeout").wholeMilliseconds
         // Records that wait behind others in the buffer need more time than a single response.
         configuration.deliveryMilliseconds = max(
             configuration.deliveryMilliseconds, timeout, configuration.lingerMilliseconds)

@@ -58,6 +58,7 @@ enum ServerCommand {
         let logger = Logger(
             component: "dmq", minimumLevel: settings[BrokerSettings.logLevel].level,
             sink: StandardErrorLog(format: settings[BrokerSettings.logFormat] == .json ? .json : .text))
+        CrashReport.install(logger)
         for warning in warnings { logger.log(.warn, event(of: warning), [LogField("reason", warning)]) }
         for note in given.notes { logger.log(.warn, "topology", [LogField("reason", note)]) }
         do {

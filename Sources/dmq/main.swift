@@ -1,5 +1,7 @@
+import Base
 import SystemIO
 
+CrashReport.install(Logger(component: "dmq", sink: StandardErrorLog()))
 let arguments = Array(CommandLine.arguments.dropFirst())
 if ProcessEnvironment.value("DMQ_VALGRIND") != nil {
     // libdispatch takes the main thread over while it awaits, in a way that valgrind does not survive.

@@ -39,13 +39,13 @@ final class RESTBroker {
         address = try #require(addresses.first, "no banner: \(words)")
     }
 
-    /// Runs a check of `rest.py` against the broker, and expects it to hold.
-    func check(_ name: String, _ arguments: [String] = []) throws {
+    /// Runs a check of a script in `clients` against the broker, and expects it to hold.
+    func check(_ name: String, _ arguments: [String] = [], script: String = "rest.py") throws {
         let python = Self.root.appendingPathComponent(".build/python/bin/python")
         try #require(
             FileManager.default.isExecutableFile(atPath: python.path),
             "the Python environment is missing: run tools/python-environment, then the tests again")
-        let script = Self.root.appendingPathComponent("Tests/AdminHTTPTests/clients/rest.py")
+        let script = Self.root.appendingPathComponent("Tests/AdminHTTPTests/clients/\(script)")
         let client = Process()
         // No check runs longer: one that hangs is to fail.
         client.executableURL = URL(fileURLWithPath: "/usr/bin/timeout")

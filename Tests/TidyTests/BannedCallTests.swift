@@ -40,6 +40,10 @@ private let executables = ["dmq", "dmq-dump-log", "dmq-bench", "dmq-schema"]
 @Sendable private func inLibraries(_ file: ProjectFile) -> Bool {
     inSources(file) && !executables.contains(file.target ?? "")
 }
+/// Benchmarks compute with numbers of their own.
+@Sendable private func inProduct(_ file: ProjectFile) -> Bool {
+    inSources(file) && file.target != "dmq-bench"
+}
 @Sendable private func inTests(_ file: ProjectFile) -> Bool { file.path.hasPrefix("Tests/") }
 @Sendable private func outsideSystemIO(_ file: ProjectFile) -> Bool {
     inSources(file) && file.target != "SystemIO"
@@ -93,6 +97,14 @@ let bannedCalls: [BannedCall] = [
         ["Helper", "Util", "Impl", "Info", "Processor"],
         /\b(?:struct|class|enum|protocol|actor|typealias) +\w*(?:Helpers?|Utils?|Impl|Info|Processor)\b/,
         "name it by what it is", in: everywhere),
+    BannedCall(
+        ["1_000_000"], /\* *1_000_000(?:_000)?\b|Overflow\(by: 1_000_000/,
+        "use UInt64.nanoseconds or adding(milliseconds:), which saturate", in: inProduct),
+    BannedCall(
+        ["Milliseconds", "rawValue"],
+        /\b(?:(?:monotonic|wallClock)Milliseconds(?:\(\))?|(?:now|timestamp)\.rawValue) [-+]\s/,
+        "settings and timestamps may be any number: use addingSaturated or subtractingSaturated",
+        in: inProduct),
     BannedCall(["Ounchecked"], /-Ounchecked/, "checks stay on in release builds", in: everywhere),
 ]
 
@@ -175,6 +187,9 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
             ("Tests/BaseTests/A.swift", "try await Task.sleep(for: .seconds(1))"),
             ("Tests/BaseTests/A.swift", "@Test(.disabled()) func f() {}"),
             ("Sources/Base/A.swift", "struct LogHelper {}"),
+            ("Sources/Broker/A.swift", "let end = now + UInt64(pause) * 1_000_000"),
+            ("Sources/Broker/A.swift", "let age = now.rawValue - first"),
+            ("Sources/Coordinators/A.swift", "let end = now.monotonicMilliseconds + pause"),
         ])
     func findsBanned(path: String, text: String) {
         #expect(bannedCallFaults([ProjectFile(path: path, text: text)]).count == 1)

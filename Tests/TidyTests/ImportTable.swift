@@ -141,7 +141,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "Broker", "SimulationKit", "CAllocationCounter",
+            "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema",
         ], system: testing + ["Synchronization"]),
     ModuleRule("CStableHashing", level: 0, []),
     ModuleRule(
@@ -180,6 +180,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "CompatibilityTests", level: testLevel, ["DMQClient", "EmbeddedBroker", "dmq"], system: testing),
     ModuleRule(
-        "AdminHTTPTests", level: testLevel, ["Base", "RecordFormat", "AdminHTTP", "dmq"], system: testing),
+        "AdminHTTPTests", level: testLevel, ["Base", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+        system: testing),
     ModuleRule("TidyTests", level: testLevel, ["Base"], system: testing),
 ]

@@ -141,8 +141,8 @@ enum GroupEndpoints {
             json.array("offsets") { json in
                 for committed in offsets {
                     let end = endByPartition[committed.partition]
-                    let lag = end.map { max($0 - committed.offset, 0) }
-                    total += lag ?? 0
+                    let lag = end.map { max($0.subtractingSaturated(committed.offset), 0) }
+                    total = total.addingSaturated(lag ?? 0)
                     json.object { json in
                         json.field("topic", committed.partition.topic)
                         json.field("partition", committed.partition.partition)

@@ -157,9 +157,7 @@ enum GroupOffsetEndpoints {
                 let found = timed[place] ?? -1
                 // All records are older.
                 wanted = found < 0 ? end : found
-            case .shift:
-                let (sum, overflows) = (old[place] ?? start).addingReportingOverflow(value)
-                wanted = overflows ? (value < 0 ? start : end) : sum
+            case .shift: wanted = (old[place] ?? start).addingSaturated(value)
             }
             return (
                 Change(place: place, from: old[place], to: min(max(wanted, start), end)), start, end

@@ -152,7 +152,7 @@ enum LagEndpoints {
             for entry in committed[group.groupID] ?? [] {
                 guard var progress = progress(entry, starts, ends) else { continue }
                 // Only records that may turn out to be old are worth a read.
-                let isSilent = now - (entry.milliseconds ?? now) >= patience
+                let isSilent = now.subtractingSaturated(entry.milliseconds ?? now) >= patience
                 if isSilent, progress.offset >= progress.startOffset, progress.endOffset > progress.offset,
                     readCount < readLimit
                 {
@@ -173,9 +173,9 @@ enum LagEndpoints {
                     json.object { json in
                         GroupEndpoints.writeSummary(group, &json)
                         let lags = committed[group.groupID]?.map { entry in
-                            max((ends[entry.partition] ?? entry.offset) - entry.offset, 0)
+                            max((ends[entry.partition] ?? entry.offset).subtractingSaturated(entry.offset), 0)
                         }
-                        json.field("totalLag", lags?.reduce(0, +))
+                        json.field("totalLag", lags?.reduce(Int64(0)) { $0.addingSaturated($1) })
                         json.field("standstillCount", counts[group.groupID] ?? 0)
                     }
                 }
@@ -187,7 +187,7 @@ enum LagEndpoints {
                         json.field("topic", one.place.topic)
                         json.field("partition", one.place.partition)
                         json.field("offset", max(one.progress.offset, one.progress.startOffset))
-                        json.field("lag", one.progress.endOffset - one.progress.offset)
+                        json.field("lag", one.progress.endOffset.subtractingSaturated(one.progress.offset))
                         let reason = GroupStandstill.reason(
                             one.progress, one.place, descriptions[one.group])
                         write(reason, one.progress, &json)
@@ -238,15 +238,17 @@ enum LagEndpoints {
                             for name in ["lag", "lagMs", "standstill"] { json.nullField(name) }
                             return
                         }
-                        let lag = max(progress.endOffset - progress.offset, 0)
-                        total += lag
+                        let lag = max(progress.endOffset.subtractingSaturated(progress.offset), 0)
+                        total = total.addingSaturated(lag)
                         if lag > 0, readCount < readLimit {
                             readCount += 1
                             progress.nextMilliseconds = timestamp(
                                 place, at: max(progress.offset, progress.startOffset), call)
                         }
                         json.field("lag", lag)
-                        let age = progress.nextMilliseconds.map { max(call.timestamp - $0, 0) }
+                        let age = progress.nextMilliseconds.map {
+                            max(call.timestamp.subtractingSaturated($0), 0)
+                        }
                         json.field("lagMs", lag == 0 ? 0 : age)
                         guard GroupStandstill.isStill(progress, now: call.timestamp, patience: patience)
                         else { return json.nullField("standstill") }

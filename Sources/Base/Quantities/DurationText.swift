@@ -113,7 +113,7 @@ public enum DurationText {
         case 999_500_000..<59_950_000_000: return scaled(nanoseconds, 1_000_000_000, "s")
         default: break
         }
-        let seconds = (nanoseconds + 500_000_000) / 1_000_000_000
+        let seconds = nanoseconds.addingSaturated(500_000_000) / 1_000_000_000
         let hours = seconds / 3600
         if hours > 0 { return "\(hours)h \(twoDigits(seconds / 60 % 60))m" }
         return "\(seconds / 60)m \(twoDigits(seconds % 60))s"

@@ -23,7 +23,7 @@ final class BrokerFencing: TimerHandler {
     }
 
     private var sessionNanoseconds: UInt64 {
-        UInt64(core.settings[BrokerSettings.sessionMilliseconds]) * 1_000_000
+        .nanoseconds(milliseconds: core.settings[BrokerSettings.sessionMilliseconds])
     }
 
     /// This node has become the active controller.

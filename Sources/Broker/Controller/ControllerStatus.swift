@@ -53,6 +53,7 @@ extension ControllerHost {
         let now = core.lane.now
         let last = broker.id == core.nodeID ? now : fencing.lastHeartbeat(of: broker.id)
         return BrokerStatus(
-            epoch: broker.epoch, silentMilliseconds: last.map { Int64(clamping: (now - $0) / 1_000_000) })
+            epoch: broker.epoch,
+            silentMilliseconds: last.map { Int64(clamping: now.subtractingSaturated($0) / 1_000_000) })
     }
 }

@@ -34,7 +34,7 @@ final class PartitionUpkeep {
 
     private func schedule() {
         let seconds = core.settings[BrokerSettings.leaderImbalanceSeconds]
-        timer = core.lane.schedule(afterMilliseconds: seconds * 1_000) { [weak self] in
+        timer = core.lane.schedule(afterMilliseconds: seconds.multipliedSaturated(by: 1000)) { [weak self] in
             guard let self else { return }
             timer = nil
             guard seat.controller.isActive else { return }

@@ -188,8 +188,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
 
     private func arm() {
         guard !isOver, let next = runtime.nextDeadline else { return }
-        let deadline = UInt64(clamping: next).multipliedReportingOverflow(by: 1_000_000)
-        let moment = deadline.overflow ? UInt64.max : deadline.partialValue
+        let moment = UInt64.nanoseconds(milliseconds: next)
         if let armed {
             if armed.deadline <= moment { return }
             core.lane.cancel(armed.timer)

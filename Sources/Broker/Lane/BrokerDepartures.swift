@@ -30,6 +30,6 @@ struct BrokerDepartures {
     /// Whether a fenced broker was active less than a session ago.
     func isRecent(_ id: Int32, sessionMilliseconds: Int, now: UInt64) -> Bool {
         guard let time = times[id] else { return false }
-        return now < time + UInt64(max(sessionMilliseconds, 0)) * 1_000_000
+        return now < time.adding(milliseconds: sessionMilliseconds)
     }
 }

@@ -14,7 +14,7 @@ struct StreamDelay {
     private var lastAppend: UInt64 = 0
     private var lastSync: UInt64 = 0
 
-    init(milliseconds: Int) { interval = UInt64(milliseconds) * 1_000_000 }
+    init(milliseconds: Int) { interval = .nanoseconds(milliseconds: milliseconds) }
 
     mutating func noteAppend(at now: UInt64) { lastAppend = now }
 

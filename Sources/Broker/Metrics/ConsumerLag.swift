@@ -12,7 +12,7 @@ public struct ConsumerLag: Sendable, Equatable {
     public internal(set) var milliseconds: Int64 = 0
 
     mutating func merge(_ recordCount: Int64, _ milliseconds: Int64) {
-        self.recordCount += recordCount
+        self.recordCount = self.recordCount.addingSaturated(recordCount)
         self.milliseconds = max(self.milliseconds, milliseconds)
     }
 }
@@ -72,6 +72,6 @@ extension UnreadRecords {
     /// The age of the first record.
     fileprivate func milliseconds(now: Timestamp) -> Int64 {
         guard let first, first.timestamp != .none else { return 0 }
-        return max(now.rawValue - first.timestamp.rawValue, 0)
+        return max(now.rawValue.subtractingSaturated(first.timestamp.rawValue), 0)
     }
 }

@@ -122,7 +122,7 @@ extension ReplicaManager {
                         topic: leader.partition.topic, partition: leader.partition.partition,
                         broker: follower.nodeID,
                         missingRecordCount: follower.logEndOffset.map {
-                            max(endOffset.rawValue - $0.rawValue, 0)
+                            max(endOffset.rawValue.subtractingSaturated($0.rawValue), 0)
                         },
                         milliseconds: follower.lag?.wholeMilliseconds))
             }

@@ -36,7 +36,6 @@ final class LaneQuotas {
 
     /// Clients whose quotas are remembered; more are looked up again.
     private static let knownCount = 4_096
-    private static let nanosecondsPerMillisecond: UInt64 = 1_000_000
 
     init(meters: QuotaMeters, timeSource: any TimeSource) {
         self.meters = meters
@@ -100,7 +99,7 @@ final class LaneQuotas {
             produce.meter.record(UInt64(max(producedByteCount, 0)), now: now)
             nanoseconds = max(nanoseconds, produce.meter.excess(over: produce.perSecond, now: now))
         }
-        return Self.milliseconds(nanoseconds)
+        return nanoseconds.millisecondsRoundedUp
     }
 
     /// The same for a fetch that has found records. If the caller is to be paused they are neither sent nor
@@ -118,7 +117,7 @@ final class LaneQuotas {
             }
             if nanoseconds == 0 { fetch.meter.record(byteCount, now: now) }
         }
-        return Self.milliseconds(nanoseconds)
+        return nanoseconds.millisecondsRoundedUp
     }
 
     /// The most bytes that one fetch may return without a pause; nil without a quota.
@@ -130,12 +129,7 @@ final class LaneQuotas {
     /// A pause for the time of requests is at most one window, as in Kafka.
     private func requestExcess(_ client: ClientQuotas, now: UInt64) -> UInt64 {
         guard let request = client.request else { return 0 }
-        let longest = UInt64(meters.windowSeconds) * 1_000_000_000
+        let longest = UInt64.nanoseconds(seconds: meters.windowSeconds)
         return min(request.meter.excess(over: request.perSecond, now: now), longest)
-    }
-
-    /// Rounded up: a client that returned a moment too early would be paused again.
-    private static func milliseconds(_ nanoseconds: UInt64) -> Int64 {
-        Int64((nanoseconds + nanosecondsPerMillisecond - 1) / nanosecondsPerMillisecond)
     }
 }

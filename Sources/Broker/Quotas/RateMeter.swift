@@ -27,7 +27,7 @@ final class RateMeter: Sendable {
     ///   - windowSeconds: `quota.window.size.seconds`.
     init(windowCount: Int, windowSeconds: Int) {
         windows = (0..<max(windowCount, 2)).map { _ in Window() }
-        windowNanoseconds = UInt64(max(windowSeconds, 1)) * 1_000_000_000
+        windowNanoseconds = .nanoseconds(seconds: max(windowSeconds, 1))
     }
 
     /// Counts `amount`.
@@ -39,9 +39,8 @@ final class RateMeter: Sendable {
         var known = window.packed.load(ordering: .relaxed)
         while true {
             let isCurrent = known & ~Self.amountMask == span
-            let sum = (isCurrent ? known & Self.amountMask : 0).addingReportingOverflow(amount)
-            let full = sum.overflow || sum.partialValue > Self.amountMask
-            let new = span | (full ? Self.amountMask : sum.partialValue)
+            let sum = (isCurrent ? known & Self.amountMask : 0).addingSaturated(amount)
+            let new = span | min(sum, Self.amountMask)
             let (isDone, found) = window.packed.weakCompareExchange(
                 expected: known, desired: new, ordering: .relaxed)
             if isDone { return }

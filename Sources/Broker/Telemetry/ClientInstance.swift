@@ -56,7 +56,7 @@ final class ClientInstance {
     }
 
     private func isDue(_ now: UInt64) -> Bool {
-        last.map { now >= $0.time + UInt64(terms.milliseconds) * 1_000_000 } ?? true
+        last.map { now >= $0.time.adding(milliseconds: terms.milliseconds) } ?? true
     }
 }
 

@@ -197,6 +197,6 @@ final class OTLPExporter: @unchecked Sendable {
     }
 
     private func moment(afterMilliseconds count: Int) -> UInt64 {
-        clock.monotonicNanoseconds() + UInt64(count) * 1_000_000
+        clock.monotonicNanoseconds().adding(milliseconds: count)
     }
 }

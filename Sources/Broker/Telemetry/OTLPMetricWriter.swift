@@ -14,8 +14,8 @@ final class OTLPMetricWriter: MetricWriter {
 
     /// Takes times since the Unix epoch.
     init(startMilliseconds: Int64, nowMilliseconds: Int64) {
-        start = UInt64(clamping: startMilliseconds) &* 1_000_000
-        now = UInt64(clamping: nowMilliseconds) &* 1_000_000
+        start = .nanoseconds(milliseconds: startMilliseconds)
+        now = .nanoseconds(milliseconds: nowMilliseconds)
     }
 
     func finish() -> [UInt8] {

@@ -69,7 +69,7 @@ final class RequestSpan: @unchecked Sendable {
     /// The request has its response. Field numbers are those of `Span` in trace.proto.
     func end(_ context: RequestContext) {
         let clock = context.core.lane.timeSource
-        let end = UInt64(clamping: clock.wallClockMilliseconds()) &* 1_000_000
+        let end = UInt64.nanoseconds(milliseconds: clock.wallClockMilliseconds())
         fields.write(5, text: context.header.apiKey?.name ?? "")
         fields.write(7, fixed64: end &- (clock.monotonicNanoseconds() &- context.arrival))
         fields.write(8, fixed64: end)

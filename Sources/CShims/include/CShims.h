@@ -1,5 +1,5 @@
-// The few C lines that Swift cannot express: CRC-32C instructions and variadic system calls.
-// No policy and no state beyond the choice of the fastest CRC routine that this processor has.
+// The C lines that Swift cannot express: CRC-32C instructions, variadic system calls and a signal handler.
+// No policy, and no state beyond the choice of the fastest CRC routine and the reporter of crashes.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -33,3 +33,20 @@ int dmq_lower_priority(void);
 /// Starts an io_uring that was set up disabled; the calling thread becomes its only issuer. liburing 2.3
 /// declares io_uring_enable_rings but its library does not export it. Returns 0, or -1 with errno set.
 int dmq_enable_ring(int descriptor);
+
+/// A function on the stack of a thread that has crashed.
+typedef struct {
+    /// In the file of the program or library, as addr2line(1) takes it.
+    uintptr_t address;
+    /// The path of the library; NULL for the program itself.
+    const char *library;
+    /// Demangled; NULL if the file has no symbol for the address.
+    const char *function;
+} dmq_frame;
+
+/// Receives the signal, the name of the thread, and at least one frame, the innermost first.
+typedef void (*dmq_crash_reporter)(int signal, const char *thread, const dmq_frame *frames, int count);
+
+/// Calls `reporter` on the thread that gets SIGILL, SIGTRAP, SIGSEGV, SIGBUS or SIGFPE, once in the life of
+/// the process. Then the signal takes the course that it would have taken.
+void dmq_report_crashes(dmq_crash_reporter reporter);

@@ -102,7 +102,7 @@ extension GroupMachine {
             if isLeftOver(key, committed) { return true }
             if group.isSubscribed(to: key.topic) { return false }
             if let own = committed.expireTimestamp { return now.wallClockMilliseconds >= own }
-            return now.wallClockMilliseconds - committed.commitTimestamp >= settings.offsetsRetention
+            return now.age(of: committed.commitTimestamp) >= settings.offsetsRetention
         }
         for (key, _) in expired { effects.records.append(.offset(key, nil)) }
         guard expired.count == all.count, group.members.isEmpty, !offsets.hasPending(of: group.id) else {

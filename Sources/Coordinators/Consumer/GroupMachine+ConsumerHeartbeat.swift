@@ -251,7 +251,7 @@ extension GroupMachine {
     func mayAssign(_ group: ConsumerGroup, _ now: CoordinatorMoment) -> Bool {
         guard let last = group.lastAssignment else { return true }
         let excess = Int64(group.members.count - settings.promptConsumerCount)
-        return now.monotonicMilliseconds - last >= min(excess, heartbeatInterval(of: group.id))
+        return now.monotonicMilliseconds >= last.addingSaturated(min(excess, heartbeatInterval(of: group.id)))
     }
 
     func heartbeatInterval(of group: String) -> Int64 {

@@ -109,7 +109,7 @@ extension GroupMachine {
     /// Counts from now, whatever was waited for before.
     func wait(_ wait: MemberWait, _ key: MemberKey, _ timeout: Int64, _ now: CoordinatorMoment) {
         let name = WaitKey(key: key, wait: wait)
-        let deadline = now.monotonicMilliseconds + timeout
+        let deadline = now.deadline(after: timeout)
         // A timer that comes before looks again; one that comes after is given up.
         if let timer = waits[name]?.timer, timer <= deadline {
             waits[name]?.deadline = deadline

@@ -128,7 +128,7 @@ extension GroupMachine {
             if group.pendingJoins.count >= settings.maximumPendingJoins {
                 return joiner.refusal(.groupMaxSizeReached)
             }
-            let deadline = now.monotonicMilliseconds + joiner.sessionTimeout
+            let deadline = now.deadline(after: joiner.sessionTimeout)
             group.pendingJoins[id] = deadline
             schedule(.pendingJoin(group: group.id, member: id), at: deadline)
             return joiner.refusal(.memberIDRequired, memberID: id)

@@ -49,7 +49,7 @@ extension GroupMachine {
     ) {
         let serial = takeSerial()
         group.joinTimer = (serial, kind)
-        schedule(.join(group: group.id, serial: serial), at: now.monotonicMilliseconds + delay)
+        schedule(.join(group: group.id, serial: serial), at: now.deadline(after: delay))
     }
 
     func joinTimer(_ id: String, _ serial: UInt64, _ now: CoordinatorMoment, _ effects: inout Effects) {
@@ -103,7 +103,7 @@ extension GroupMachine {
         let serial = takeSerial()
         group.syncTimer = serial
         schedule(
-            .sync(group: group.id, serial: serial), at: now.monotonicMilliseconds + group.rebalanceTimeout)
+            .sync(group: group.id, serial: serial), at: now.deadline(after: group.rebalanceTimeout))
     }
 
     /// The leader has to be one who is there.
@@ -128,7 +128,7 @@ extension GroupMachine {
 
     /// The member is there, and counts as gone only after `timeout` more milliseconds.
     func touch(_ group: ClassicGroup, _ place: Int, _ timeout: Int64, _ now: CoordinatorMoment) {
-        let deadline = now.monotonicMilliseconds + timeout
+        let deadline = now.deadline(after: timeout)
         var isNeeded = false
         group.update(place) {
             $0.deadline = deadline

@@ -236,7 +236,7 @@ public final class GroupMachine: CoordinatorMachine {
         for id in consumerGroups.keys.sorted() {
             if let group = consumerGroups[id] { beginSessions(group, now) }
         }
-        schedule(.sweep, at: now.monotonicMilliseconds + settings.offsetsRetentionCheck)
+        schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))
     }
 
     public var nextDeadline: Int64? { unswept.isEmpty ? deadlines.first : .min }
@@ -257,7 +257,7 @@ public final class GroupMachine: CoordinatorMachine {
         case .consumer(let name): consumerTimer(name, due.deadline, now, &effects)
         case .sweep:
             unswept = (Array(groups.keys) + consumerGroups.keys).sorted(by: >)
-            schedule(.sweep, at: now.monotonicMilliseconds + settings.offsetsRetentionCheck)
+            schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))
         }
         return true
     }

@@ -83,6 +83,6 @@ extension GroupMachine {
         default: return false
         }
         if let own = committed.expireTimestamp { return now.wallClockMilliseconds >= own }
-        return now.wallClockMilliseconds - base >= settings.offsetsRetention
+        return now.age(of: base) >= settings.offsetsRetention
     }
 }

@@ -46,7 +46,7 @@ extension GroupMachine {
         let timestamp = now.wallClockMilliseconds
         let retention = request.retentionTimeMilliseconds
         // -1: as long as the broker keeps it; a time of its own is an old client's.
-        let expires = retention >= 0 ? timestamp &+ retention : nil
+        let expires = retention >= 0 ? timestamp.addingSaturated(retention) : nil
         return OffsetCommitResponse(
             topics: request.topics.map { topic in
                 let topicID = topicID(topic.name)

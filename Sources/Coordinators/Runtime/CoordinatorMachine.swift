@@ -65,6 +65,12 @@ public struct CoordinatorMoment: Hashable, Sendable {
         self.monotonicMilliseconds = monotonicMilliseconds
         self.wallClockMilliseconds = wallClockMilliseconds
     }
+
+    /// The monotonic time so many milliseconds later.
+    func deadline(after milliseconds: Int64) -> Int64 { monotonicMilliseconds.addingSaturated(milliseconds) }
+
+    /// The milliseconds since a time of the wall clock; negative if it lies ahead.
+    func age(of timestamp: Int64) -> Int64 { wallClockMilliseconds.subtractingSaturated(timestamp) }
 }
 
 /// Names a request that waits for its answer. Never used again.

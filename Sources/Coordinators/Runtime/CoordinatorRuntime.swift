@@ -225,7 +225,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         let (answers, orders) = (effects.answers, effects.orders)
         if answers.isEmpty && orders.isEmpty { return }
         if firstHeld == held.count && log.highWatermark >= endOffset { return release(answers, orders) }
-        let deadline = commitMilliseconds.map { now.monotonicMilliseconds + $0 }
+        let deadline = commitMilliseconds.map { now.deadline(after: $0) }
         held.append(Held(endOffset: endOffset, deadline: deadline, answers: answers, orders: orders))
     }
 

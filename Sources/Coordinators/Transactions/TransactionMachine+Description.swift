@@ -30,7 +30,7 @@ extension TransactionMachine {
             }
             guard let duration = filter.durationMilliseconds else { return true }
             return transaction.startTimestamp >= 0
-                && now.wallClockMilliseconds - transaction.startTimestamp > duration
+                && now.age(of: transaction.startTimestamp) > duration
         }
         return ListTransactionsResponse(
             transactionStates: wanted.sorted { $0.id < $1.id }.map {

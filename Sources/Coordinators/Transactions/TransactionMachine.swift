@@ -82,7 +82,7 @@ public final class TransactionMachine: CoordinatorMachine {
             guard case .state(let transaction) = record,
                 entries[transaction.id]?.transaction.state.isPrepared == true
             else { continue }
-            deadlines.add(.completion(transaction.id), at: now.monotonicMilliseconds + settings.retry)
+            deadlines.add(.completion(transaction.id), at: now.deadline(after: settings.retry))
         }
     }
 
@@ -92,7 +92,7 @@ public final class TransactionMachine: CoordinatorMachine {
         _ request: TransactionRequest, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects
     ) {
-        let deadline = now.monotonicMilliseconds + settings.markerPatience
+        let deadline = now.deadline(after: settings.markerPatience)
         serve(PatientRequest(request: request, token: token, deadline: deadline), now, &effects)
     }
 
@@ -182,8 +182,8 @@ public final class TransactionMachine: CoordinatorMachine {
                 effects.orders.append(MarkerOrder(entry.transaction))
             }
         }
-        deadlines.add(.timeouts, at: now.monotonicMilliseconds + settings.timeoutCheck)
-        deadlines.add(.expiration, at: now.monotonicMilliseconds + settings.expirationCheck)
+        deadlines.add(.timeouts, at: now.deadline(after: settings.timeoutCheck))
+        deadlines.add(.expiration, at: now.deadline(after: settings.expirationCheck))
     }
 
     public var nextDeadline: Int64? {
@@ -214,22 +214,22 @@ public final class TransactionMachine: CoordinatorMachine {
         case .timeouts:
             overdue = open.filter { entries[$0].map { isOverdue($0.transaction, now) } ?? false }.sorted(
                 by: >)
-            deadlines.add(.timeouts, at: now.monotonicMilliseconds + settings.timeoutCheck)
+            deadlines.add(.timeouts, at: now.deadline(after: settings.timeoutCheck))
         case .expiration:
             silent = entries.values.map(\.transaction).filter { isSilent($0, now) }.map(\.id).sorted(by: >)
-            deadlines.add(.expiration, at: now.monotonicMilliseconds + settings.expirationCheck)
+            deadlines.add(.expiration, at: now.deadline(after: settings.expirationCheck))
         }
         return true
     }
 
     private func isOverdue(_ transaction: Transaction, _ now: CoordinatorMoment) -> Bool {
         transaction.state == .ongoing
-            && now.wallClockMilliseconds - transaction.startTimestamp
+            && now.age(of: transaction.startTimestamp)
                 >= Int64(transaction.timeoutMilliseconds)
     }
 
     private func isSilent(_ transaction: Transaction, _ now: CoordinatorMoment) -> Bool {
         transaction.state.isIdle
-            && now.wallClockMilliseconds - transaction.updateTimestamp >= settings.idExpiration
+            && now.age(of: transaction.updateTimestamp) >= settings.idExpiration
     }
 }

@@ -218,7 +218,7 @@ private final class CoordinatorCall<Request: RequestMessage> {
         let pause = core.pause(&backoff)
         let since = failingSince ?? core.lane.now
         failingSince = since
-        let patience = UInt64(max(core.configuration.apiMilliseconds, 0)) * 1_000_000
+        let patience = UInt64.nanoseconds(milliseconds: core.configuration.apiMilliseconds)
         let next = core.lane.moment(afterMilliseconds: pause)
         if next >= deadline || next - since >= patience { return completion(.failure(error)) }
         core.lane.schedule(afterMilliseconds: pause) { [self] in attempt() }

@@ -136,6 +136,6 @@ final class RepeatedCall<Request: RequestMessage> {
     /// Whether the time for connecting is over.
     private func isUnreachable(_ error: ClientError) -> Bool {
         guard case .link(.unreachable) = error, let limit = limits.connectMilliseconds else { return false }
-        return core.lane.now - start >= UInt64(max(limit, 0)) * 1_000_000
+        return core.lane.now - start >= UInt64.nanoseconds(milliseconds: limit)
     }
 }

@@ -188,8 +188,8 @@ final class Fetcher: ClientMember, @unchecked Sendable {
             core.lane.cancel(wakeTimer)
         }
         wakeAt = moment
-        let pause = moment > core.lane.now ? (moment - core.lane.now + 999_999) / 1_000_000 : 1
-        wakeTimer = core.lane.schedule(afterMilliseconds: Int64(clamping: pause)) { [weak self] in
+        let pause = max(moment.subtractingSaturated(core.lane.now).millisecondsRoundedUp, 1)
+        wakeTimer = core.lane.schedule(afterMilliseconds: pause) { [weak self] in
             self?.wakeTimer = nil
             self?.pump()
         }
@@ -231,7 +231,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
 
     /// Whether a response took about as long as the maximum wait time.
     private func hasWaited(since asked: UInt64) -> Bool {
-        core.lane.now - asked >= UInt64(max(configuration.waitMilliseconds, 0)) * 500_000
+        core.lane.now - asked >= UInt64.nanoseconds(milliseconds: configuration.waitMilliseconds) / 2
     }
 
     /// Slows down fetching from a broker that keeps sending empty responses at once.
@@ -376,9 +376,11 @@ final class Fetcher: ClientMember, @unchecked Sendable {
 
     /// Partitions that could not be read for a time, with the latest error.
     func outages(ofMilliseconds milliseconds: Int64) -> [TopicPartition: ClientError] {
-        let span = UInt64(max(milliseconds, 0)) * 1_000_000
+        let span = UInt64.nanoseconds(milliseconds: milliseconds)
         return assigned.compactMapValues { state in
-            guard let (error, since) = state.outage, core.lane.now >= since + span else { return nil }
+            guard let (error, since) = state.outage, core.lane.now >= since.addingSaturated(span) else {
+                return nil
+            }
             return error
         }
     }

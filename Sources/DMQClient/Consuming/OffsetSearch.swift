@@ -123,7 +123,7 @@ final class OffsetSearch {
     /// Whether waiting longer for an unavailable partition would only delay the others: the cluster can be
     /// reached, and no other replica can become the leader.
     private func isGivenUp(_ partition: TopicPartition) -> Bool {
-        let patience = UInt64(max(core.configuration.unavailableMilliseconds, 0)) * 1_000_000
+        let patience = UInt64.nanoseconds(milliseconds: core.configuration.unavailableMilliseconds)
         guard leavesUnavailable, core.lane.now - start >= patience, core.metadata.refreshedAt > start else {
             return false
         }

@@ -116,8 +116,8 @@ extension GroupConsumer {
     /// Has the group rebalance if there are new topics or partitions.
     func lookAtTopics() async throws(ClientError) {
         let (known, lastLook) = state.withLock { ($0.topics, $0.lastLook) }
-        let pause = UInt64(max(client.configuration.metadataAgeMilliseconds, 0)) * 1_000_000
-        if lastLook == 0 || now < lastLook + pause { return }
+        let pause = client.configuration.metadataAgeMilliseconds
+        if lastLook == 0 || now < lastLook.adding(milliseconds: pause) { return }
         if try await findTopics() != known { member.requestRebalance() }
     }
 }

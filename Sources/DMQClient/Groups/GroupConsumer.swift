@@ -109,7 +109,7 @@ public final class GroupConsumer: @unchecked Sendable {
 
     private func isCommitDue(_ now: UInt64) -> Bool {
         guard let pause = configuration.commitMilliseconds else { return false }
-        return now >= state.withLock { $0.lastCommit } + UInt64(max(pause, 0)) * 1_000_000
+        return now >= state.withLock { $0.lastCommit }.adding(milliseconds: pause)
     }
 
     /// Commits the offsets of all handled records, if the configuration has automatic commits.

@@ -79,6 +79,6 @@ final class GroupHeartbeat: @unchecked Sendable {
 extension Lane {
     /// Whether a time has passed since a moment of the monotonic clock.
     func isOver(_ milliseconds: Int32, since start: UInt64) -> Bool {
-        now > start && now - start >= UInt64(max(milliseconds, 0)) * 1_000_000
+        now > start && now - start >= UInt64.nanoseconds(milliseconds: milliseconds)
     }
 }

@@ -24,31 +24,31 @@ extension ProduceSender {
     /// nothing for `stallMilliseconds`.
     /// - Returns: when the next batch times out.
     func expire(_ queue: PartitionQueue) -> UInt64 {
-        let stall = UInt64(max(stallMilliseconds, 0)) &* 1_000_000
+        let stall = UInt64.nanoseconds(milliseconds: stallMilliseconds)
         var isStalled = false
-        if let since = queue.failingSince, core.lane.now >= since.adding(stall) {
+        if let since = queue.failingSince, core.lane.now >= since.addingSaturated(stall) {
             isStalled = true
             queue.failingSince = nil
         }
         let next = expire(
-            queue, after: isStalled ? 0 : UInt64(configuration.deliveryMilliseconds) * 1_000_000,
+            queue, after: isStalled ? 0 : .nanoseconds(milliseconds: configuration.deliveryMilliseconds),
             milliseconds: isStalled ? stallMilliseconds : configuration.deliveryMilliseconds)
-        return min(next, queue.failingSince?.adding(stall) ?? .max)
+        return min(next, queue.failingSince?.addingSaturated(stall) ?? .max)
     }
 
     private func expire(_ queue: PartitionQueue, after span: UInt64, milliseconds: Int64) -> UInt64 {
         let now = core.lane.now
-        while let first = queue.retries.first, now >= first.created.adding(span) {
+        while let first = queue.retries.first, now >= first.created.addingSaturated(span) {
             queue.retries.removeFirst()
             expire(first, milliseconds)
         }
-        while let oldest = accumulator.oldestTime(queue), now >= oldest.adding(span),
+        while let oldest = accumulator.oldestTime(queue), now >= oldest.addingSaturated(span),
             let batch = accumulator.take(queue)
         {
             expire(batch, milliseconds)
         }
         // Batches in flight time out too. A response that comes later is ignored.
-        for batch in queue.inFlight where !batch.isSettled && now >= batch.created.adding(span) {
+        for batch in queue.inFlight where !batch.isSettled && now >= batch.created.addingSaturated(span) {
             batch.isSettled = true
             batch.mayBeWritten = true
             expire(batch, milliseconds)
@@ -56,7 +56,7 @@ extension ProduceSender {
         let oldest = min(
             queue.retries.first?.created ?? .max, accumulator.oldestTime(queue) ?? .max,
             queue.inFlight.first { !$0.isSettled }?.created ?? .max)
-        return oldest.adding(span)
+        return oldest.addingSaturated(span)
     }
 
     private func expire(_ batch: ProducerBatch, _ milliseconds: Int64) {
@@ -66,13 +66,5 @@ extension ProduceSender {
                 batch.queue.partition, milliseconds: milliseconds, mayBeWritten: batch.mayBeWritten,
                 lastError: (batch.lastError ?? batch.queue.lastError)?.concerning(batch.queue.partition).cause
             ))
-    }
-}
-
-extension UInt64 {
-    /// The sum, or the maximum if it overflows.
-    fileprivate func adding(_ span: UInt64) -> UInt64 {
-        let (sum, overflows) = addingReportingOverflow(span)
-        return overflows ? .max : sum
     }
 }

@@ -100,8 +100,8 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         if moment == .max || (wakeTimer != nil && wakeAt <= moment && wakeAt > core.lane.now) { return }
         if let wakeTimer { core.lane.cancel(wakeTimer) }
         wakeAt = moment
-        let pause = moment > core.lane.now ? (moment - core.lane.now + 999_999) / 1_000_000 : 1
-        wakeTimer = core.lane.schedule(afterMilliseconds: Int64(clamping: pause)) { [weak self] in
+        let pause = max(moment.subtractingSaturated(core.lane.now).millisecondsRoundedUp, 1)
+        wakeTimer = core.lane.schedule(afterMilliseconds: pause) { [weak self] in
             self?.wakeTimer = nil
             self?.pump()
         }

@@ -346,7 +346,7 @@ final class RecordAccumulator: @unchecked Sendable {
             guard let open = queue.open else { return nil }
             // Callers that wait for room should not wait for the linger time as well.
             if !roomWaiters.isEmpty { return 0 }
-            return open.created + UInt64(configuration.lingerMilliseconds) * 1_000_000
+            return open.created.adding(milliseconds: configuration.lingerMilliseconds)
         }
     }
 

@@ -44,8 +44,7 @@ struct BatchFilter: ~Copyable {
         deletedEndOffset = plan.deletedEndOffset
         now = plan.now
         let retention = max(0, plan.configuration.deleteRetentionMilliseconds)
-        let (horizon, overflows) = plan.now.rawValue.addingReportingOverflow(retention)
-        deleteHorizon = Timestamp(overflows ? Int64.max : horizon)
+        deleteHorizon = Timestamp(plan.now.rawValue.addingSaturated(retention))
         transactions = TransactionRetention(plan.abortedTransactions)
         producers = plan.producers
     }

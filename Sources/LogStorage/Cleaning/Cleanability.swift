@@ -67,10 +67,7 @@ public struct Cleanability: Sendable, Equatable {
             guard segment.nextBaseOffset <= bound, !segment.isDamaged else { break }
             if !isClean {
                 let lag = configuration.minimumCompactionLagMilliseconds
-                // Also when the difference does not fit: such a record is from far ahead.
-                let (age, overflows) = now.rawValue.subtractingReportingOverflow(
-                    segment.newestMilliseconds ?? 0)
-                if lag > 0, overflows || age < lag { break }
+                if lag > 0, now.rawValue.subtractingSaturated(segment.newestMilliseconds ?? 0) < lag { break }
                 dirty += segment.byteCount
                 if let first = segment.oldestMilliseconds, first > 0 { oldest = min(oldest, first) }
             } else {
@@ -85,6 +82,8 @@ public struct Cleanability: Sendable, Equatable {
         self.segmentCount = segmentCount
         cleanByteCount = clean
         dirtyByteCount = dirty
-        isOverdue = maximumLag < Int64.max && oldest < Int64.max && now.rawValue - oldest > maximumLag
+        isOverdue =
+            maximumLag < Int64.max && oldest < Int64.max
+            && now.rawValue.subtractingSaturated(oldest) > maximumLag
     }
 }

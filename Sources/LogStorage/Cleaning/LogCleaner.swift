@@ -98,8 +98,7 @@ public final class LogCleaner: Sendable {
     public func pass(lane: Int) {
         let now = timeSource.monotonicNanoseconds()
         state.withLock { state in
-            let pause = UInt64(max(0, state.configuration.backoffMilliseconds)) * 1_000_000
-            state.nextLook[lane] = now + pause
+            state.nextLook[lane] = now.adding(milliseconds: state.configuration.backoffMilliseconds)
         }
     }
 
@@ -128,7 +127,7 @@ public final class LogCleaner: Sendable {
                 if !isHeld { state.heldLanes.remove(lane) }
                 let backoff = max(0, state.configuration.backoffMilliseconds)
                 let pause = isNews ? min(backoff, Self.checkpointMilliseconds) : backoff
-                state.nextLook[lane] = now + UInt64(pause) * 1_000_000
+                state.nextLook[lane] = now.adding(milliseconds: pause)
             }
             return isHeld
         }
@@ -222,8 +221,8 @@ public final class LogCleaner: Sendable {
         release(lane)
         // What passes has to be given time to pass.
         if case .cancelled = error { return }
-        let pause = UInt64(max(0, configuration.backoffMilliseconds)) * 1_000_000
-        let next = timeSource.monotonicNanoseconds() + (error.isPassing ? pause : 0)
+        let pause = error.isPassing ? configuration.backoffMilliseconds : 0
+        let next = timeSource.monotonicNanoseconds().adding(milliseconds: pause)
         state.withLock { $0.nextLook[lane] = next }
     }
 

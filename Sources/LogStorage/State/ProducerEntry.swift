@@ -143,9 +143,7 @@ public struct ProducerEntry: Sendable {
     /// transaction.
     func isExpired(now: Timestamp, after expirationMilliseconds: Int64) -> Bool {
         guard currentTransactionFirstOffset == nil else { return false }
-        // Timestamps come from clients: the difference may not fit.
-        let (idle, overflow) = now.rawValue.subtractingReportingOverflow(lastTimestamp.rawValue)
-        return overflow ? now > lastTimestamp : idle >= expirationMilliseconds
+        return now.rawValue.subtractingSaturated(lastTimestamp.rawValue) >= expirationMilliseconds
     }
 }
 

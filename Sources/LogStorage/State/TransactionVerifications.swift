@@ -83,7 +83,7 @@ struct TransactionVerifications: Sendable {
     }
 
     mutating func removeExpired(now: Timestamp, after milliseconds: Int64) {
-        entries = entries.filter { now.rawValue - $0.value.began.rawValue < milliseconds }
+        entries = entries.filter { now.rawValue.subtractingSaturated($0.value.began.rawValue) < milliseconds }
     }
 
     mutating func removeAll() { entries.removeAll() }

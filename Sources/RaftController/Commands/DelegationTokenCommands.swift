@@ -41,14 +41,6 @@ extension DelegationTokenRecord {
     }
 }
 
-extension Int64 {
-    /// The moment so much later; the end of time if it is too far.
-    fileprivate func later(by milliseconds: Int64) -> Int64 {
-        let (sum, overflows) = addingReportingOverflow(milliseconds)
-        return overflows ? .max : sum
-    }
-}
-
 /// Creates a token with which programs log in as its owner (KIP-48).
 public struct CreateDelegationToken: ControllerCommand {
     public var owner: Principal
@@ -85,14 +77,14 @@ public struct CreateDelegationToken: ControllerCommand {
         }
         let now = context.now.rawValue
         let limit = terms.maximumMilliseconds
-        let end = now.later(by: milliseconds > 0 ? min(milliseconds, limit) : limit)
+        let end = now.addingSaturated(milliseconds > 0 ? min(milliseconds, limit) : limit)
         var id = "\(context.newID())"
         // A dash in front looks like an option on command lines.
         while id.hasPrefix("-") || image.credentials.delegationToken(id) != nil { id = "\(context.newID())" }
         let token = DelegationTokenRecord(
             owner: owner.description, requester: requester.description,
             renewers: renewers.map(\.description), issueTimestamp: now, maxTimestamp: end,
-            expirationTimestamp: min(end, now.later(by: terms.renewalMilliseconds)), tokenID: id)
+            expirationTimestamp: min(end, now.addingSaturated(terms.renewalMilliseconds)), tokenID: id)
         return Decision(token, records: [.delegationToken(token)])
     }
 }
@@ -138,13 +130,13 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
         switch change {
         case .renew(let milliseconds, let terms):
             let limit = terms.renewalMilliseconds
-            end = now.later(by: milliseconds > 0 ? min(milliseconds, limit) : limit)
+            end = now.addingSaturated(milliseconds > 0 ? min(milliseconds, limit) : limit)
         case .expire(let milliseconds):
             if isRemoval {
                 return Decision(
                     now, records: [.removeDelegationToken(RemoveDelegationTokenRecord(tokenID: tokenID))])
             }
-            end = now.later(by: milliseconds)
+            end = now.addingSaturated(milliseconds)
         }
         return Decision(min(end, token.maxTimestamp), records: [token.ending(at: end)])
     }

@@ -141,6 +141,9 @@ final class QuorumDriver: PartitionLogObserver {
         node = RaftNode(
             replica: member.replica, promise: stored.map { QuorumPromise($0) } ?? QuorumPromise(), log: view,
             configuration: member.raft, generator: SeededGenerator(seed: generator.next()), now: now)
+        if let old = stored?.leaderEpoch, let new = node?.promise.epoch, new.rawValue < old.rawValue {
+            logger.log(.warn, "unusable quorum epoch replaced", [LogField("old", old), LogField("new", new)])
+        }
         tick()
     }
 

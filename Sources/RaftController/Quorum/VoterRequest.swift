@@ -43,9 +43,7 @@ final class VoterRequest {
         self.controller = controller
         self.waitsForCommit = waitsForCommit
         self.completion = completion
-        let nanoseconds = UInt64(clamping: max(milliseconds, 0)).multipliedReportingOverflow(by: 1_000_000)
-        let now = controller.timeSource.monotonicNanoseconds()
-        deadline = nanoseconds.overflow ? .max : now &+ nanoseconds.partialValue
+        deadline = controller.timeSource.monotonicNanoseconds().adding(milliseconds: milliseconds)
         if case .add(let voter) = change {
             state = .calling
             let address = voter.endpoints.first.map { "\($0.host):\($0.port)" } ?? "no address"

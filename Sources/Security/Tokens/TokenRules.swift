@@ -31,8 +31,9 @@ public struct TokenRules: Hashable, Sendable {
             guard let end = try token.milliseconds("exp") else {
                 throw TokenError("the token has no end (exp)")
             }
-            if now >= end + skewMilliseconds { throw TokenError("the token has expired") }
-            if let start = try token.milliseconds("nbf"), start > now + skewMilliseconds {
+            let tolerated = end.addingSaturated(skewMilliseconds)
+            if now >= tolerated { throw TokenError("the token has expired") }
+            if let start = try token.milliseconds("nbf"), start > now.addingSaturated(skewMilliseconds) {
                 throw TokenError("the token is not valid yet")
             }
             if let issuer, token.claims["iss"]?.text != issuer {
@@ -49,7 +50,7 @@ public struct TokenRules: Hashable, Sendable {
             }
             // A token that has just expired is valid as long as the clocks may differ.
             identity = Identity(
-                principal: Principal(name: name), endMilliseconds: end > now ? end : end + skewMilliseconds)
+                principal: Principal(name: name), endMilliseconds: end > now ? end : tolerated)
             // Issuers write a list, or words with spaces between them (RFC 8693).
             let scopes = try token.texts(scopeClaim) ?? []
             scopeWords = Set(scopes.flatMap { $0.split(separator: " ").map(String.init) })

@@ -102,7 +102,7 @@ public final class TokenSource: Sendable, CustomStringConvertible {
         }
         let end = (try? JSONWebToken(parsing: token).milliseconds("exp")).flatMap(\.self)
         let life =
-            end.map { $0 - now } ?? json?["expires_in"]?.integer.map { min($0, Int64(Int32.max)) * 1000 }
+            end.map { $0 - now } ?? json?["expires_in"]?.integer.map { Int64(Int32(clamping: $0)) * 1000 }
             ?? Self.unknownLifeMilliseconds
         return Kept(token: token, renewal: now + life / 100 * Self.keptPercentage)
     }

@@ -92,7 +92,7 @@ public final class EpollAppendQueue: AppendQueue {
     private func wait(_ nanoseconds: UInt64?) {
         var found = epoll_event()
         // Rounded up: waiting too short would turn the rest into a busy loop.
-        let milliseconds = nanoseconds.map { Int32(min(($0 + 999_999) / 1_000_000, UInt64(Int32.max))) } ?? -1
+        let milliseconds = nanoseconds.map { Int32(clamping: $0.millisecondsRoundedUp) } ?? -1
         let number = epoll.rawValue
         // An interrupted wait is as good as one that found nothing: the caller looks at its clock.
         let error = SystemCall.once { epoll_wait(number, &found, 1, milliseconds) }

@@ -61,7 +61,7 @@ final class EpollPoller: ReadinessPoller {
     func wait(nanoseconds: UInt64?, _ observer: (any WaitObserver)?) -> Int {
         // Rounded up: waiting too short would turn the rest into a busy loop.
         let milliseconds =
-            nanoseconds.map { Int32(clamping: $0 / 1_000_000 + ($0 % 1_000_000 == 0 ? 0 : 1)) } ?? -1
+            nanoseconds.map { Int32(clamping: $0.millisecondsRoundedUp) } ?? -1
         let (number, room) = (epoll.rawValue, events)
         observer?.waitBegins()
         let answer = SystemCall.answerOnce(.epoll) {

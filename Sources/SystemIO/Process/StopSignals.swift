@@ -70,12 +70,11 @@ public struct StopSignalReader: Sendable {
     /// - Returns: its name; nil when the time is over.
     public func wait(nanoseconds: UInt64, isLast: Bool = true) -> String? {
         let clock = SystemClock()
-        let (sum, overflows) = clock.monotonicNanoseconds().addingReportingOverflow(nanoseconds)
-        let deadline = overflows ? UInt64.max : sum
+        let deadline = clock.monotonicNanoseconds().addingSaturated(nanoseconds)
         while true {
             let now = clock.monotonicNanoseconds()
             var polled = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-            let milliseconds = now < deadline ? (deadline - now + 999_999) / 1_000_000 : 0
+            let milliseconds = deadline.subtractingSaturated(now).millisecondsRoundedUp
             let count = poll(&polled, 1, Int32(clamping: milliseconds))
             if count > 0 { return wait(isLast: isLast) }
             if count == 0 && clock.monotonicNanoseconds() >= deadline { return nil }

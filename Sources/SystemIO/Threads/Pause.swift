@@ -12,8 +12,7 @@ public final class Pause: @unchecked Sendable {
 
     /// Blocks the calling thread for `nanoseconds`, or until `end`.
     public func wait(nanoseconds: UInt64) {
-        let (sum, overflows) = clock.monotonicNanoseconds().addingReportingOverflow(nanoseconds)
-        let deadline = overflows ? UInt64.max : sum
+        let deadline = clock.monotonicNanoseconds().addingSaturated(nanoseconds)
         monitor.locked {
             while !isOver && monitor.wait(untilMonotonic: deadline) {}
         }

@@ -45,6 +45,8 @@ struct PosixThread: ~Copyable, Sendable {
         // Signals are for the threads that wait for them; a thread of a pool would only be interrupted.
         var all = sigset_t()
         sigfillset(&all)
+        // A fault whose signal is blocked ends the process without its handler, and so without a report.
+        for fault in [SIGILL, SIGTRAP, SIGSEGV, SIGBUS, SIGFPE] { sigdelset(&all, fault) }
         pthread_sigmask(SIG_SETMASK, &all, nil)
         _ = pthread_setname_np(pthread_self(), String(decoding: body.name.utf8.prefix(15), as: UTF8.self))
         body.run()

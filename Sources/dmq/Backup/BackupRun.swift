@@ -22,7 +22,7 @@ final class BackupRun {
     init(_ command: ParsedCommand, _ client: Client) async throws {
         self.command = command
         self.client = client
-        timeoutMilliseconds = ClientOptions.milliseconds(command.duration("timeout"))
+        timeoutMilliseconds = command.duration("timeout").wholeMilliseconds
         let selection = command.texts("topic")
         // Before the folder is created.
         let cluster = try await Admin(client, command).describeCluster(includesFenced: true)

@@ -95,7 +95,7 @@ enum ClusterCommand {
     private static func health(_ command: ParsedCommand, _ client: Client, _ output: Output) async throws
         -> Bool
     {
-        let milliseconds = ClientOptions.milliseconds(command.duration("timeout"))
+        let milliseconds = command.duration("timeout").wholeMilliseconds
         let report = try await ClusterHealth.Report(client, milliseconds: milliseconds)
         let health = ClusterHealth(report)
         if command.flag("json") {

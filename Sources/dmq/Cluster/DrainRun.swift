@@ -134,7 +134,7 @@ struct DrainRun {
                     "\(TopicCommand.count(left.count, "partition")) still leave broker \(broker), also "
                         + "without this command; run it again to wait, with a longer --timeout")
             }
-            Pause().wait(nanoseconds: UInt64(Self.pauseSeconds) * 1_000_000_000)
+            Pause().wait(nanoseconds: .nanoseconds(seconds: Self.pauseSeconds))
             waited += .seconds(Self.pauseSeconds)
         }
     }

@@ -67,7 +67,7 @@ struct ReplicaMove {
 
     /// Waits until the directory has the replicas and no copies of them.
     private func wait(for moving: Set<TopicPartition>, _ path: String) async throws -> Bool {
-        let limit = UInt64(ClientOptions.milliseconds(command.duration("timeout"))) &* 1_000_000
+        let limit = UInt64.nanoseconds(milliseconds: command.duration("timeout").wholeMilliseconds)
         let clock = SystemClock()
         let start = clock.monotonicNanoseconds()
         while true {

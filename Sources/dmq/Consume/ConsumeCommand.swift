@@ -94,7 +94,7 @@ struct ConsumeOptions {
         }
         writesJSON = command.flag("json")
         formatter = try RecordFormatter(command.text("format"))
-        timeoutMilliseconds = ClientOptions.milliseconds(command.duration("timeout"))
+        timeoutMilliseconds = command.duration("timeout").wholeMilliseconds
         var configuration = ConsumerConfiguration()
         configuration.isolation = command.flag("committed") ? .readCommitted : .readUncommitted
         configuration.checksChecksums = !command.flag("no-checksums")

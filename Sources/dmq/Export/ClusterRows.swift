@@ -165,7 +165,8 @@ struct ClusterRows {
                     [
                         .text(group), .text(partition.topic), .number(partition.partition),
                         .number(offset.offset.rawValue), .optional(ends[partition]),
-                        .optional(ends[partition].map { max(0, $0 - offset.offset.rawValue) }),
+                        .optional(
+                            ends[partition].map { max(0, $0.subtractingSaturated(offset.offset.rawValue)) }),
                         .text(offset.metadata),
                     ])
             }

@@ -66,10 +66,9 @@ struct ExportRun {
         let pause = Pause()
         let stop = try StopRequest { pause.end() }
         defer { stop.end() }
-        let milliseconds = max(100, ClientOptions.milliseconds(command.duration("interval")))
+        let milliseconds = max(100, command.duration("interval").wholeMilliseconds)
         while true {
-            pause.wait(
-                nanoseconds: UInt64(clamping: milliseconds).multipliedReportingOverflow(by: 1_000_000).0)
+            pause.wait(nanoseconds: .nanoseconds(milliseconds: milliseconds))
             if stop.isRequested { return }
             do {
                 try write(try await ClusterRows(client, command), to: database)

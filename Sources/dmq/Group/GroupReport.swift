@@ -161,7 +161,7 @@ struct GroupReport {
     private static func age(_ line: Line, _ now: Timestamp) -> Int64? {
         if line.lag == 0 { return 0 }
         guard let oldest = line.oldest, oldest.rawValue >= 0 else { return nil }
-        return max(0, now.rawValue - oldest.rawValue)
+        return max(0, now.rawValue.subtractingSaturated(oldest.rawValue))
     }
 
     // MARK: Text
@@ -194,7 +194,7 @@ struct GroupReport {
     private static func behind(_ line: Line, _ now: Timestamp) -> String {
         guard let milliseconds = age(line, now) else { return "-" }
         if milliseconds == 0 { return "0 s" }
-        return DurationText.format(nanoseconds: UInt64(milliseconds) * 1_000_000)
+        return DurationText.format(nanoseconds: .nanoseconds(milliseconds: milliseconds))
     }
 
     private func members(_ group: GroupDescription) throws {

@@ -139,9 +139,7 @@ struct OffsetReset {
                 let found = timed[partition]?.offset ?? Offset(-1)
                 // All records are older.
                 to = found.rawValue < 0 ? next : found
-            case .shift(let count):
-                let (sum, overflows) = (from ?? first).rawValue.addingReportingOverflow(count)
-                to = overflows ? (count < 0 ? first : next) : Offset(sum)
+            case .shift(let count): to = Offset((from ?? first).rawValue.addingSaturated(count))
             }
             return Change(partition: partition, from: from, to: min(max(to, first), next))
         }

@@ -34,12 +34,12 @@ enum ChaosCommand {
         _ command: ParsedCommand, _ begin: String, _ end: String, _ set: (Bool) throws -> Void
     ) throws -> Int32 {
         let signals = try StopSignals.catchAll()
-        let milliseconds = max(0, min(ClientOptions.milliseconds(command.duration("for")), 86_400_000))
+        let milliseconds = max(0, min(command.duration("for").wholeMilliseconds, 86_400_000))
         try set(true)
         let announced = Result { try say("\(begin) for \(command.text("for")); Ctrl-C ends it earlier") }
         if case .success = announced {
             // A second Ctrl-C must not leave the node as it is.
-            _ = signals.wait(nanoseconds: UInt64(milliseconds) * 1_000_000, isLast: false)
+            _ = signals.wait(nanoseconds: .nanoseconds(milliseconds: milliseconds), isLast: false)
         }
         try set(false)
         try announced.get()

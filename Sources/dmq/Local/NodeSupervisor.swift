@@ -20,7 +20,7 @@ final class NodeSupervisor: @unchecked Sendable {
     init(_ cluster: LocalCluster, settings: [String], restartMilliseconds: Int64) {
         self.cluster = Locked(cluster)
         self.settings = settings
-        restartNanoseconds = UInt64(max(restartMilliseconds, 0)) * 1_000_000
+        restartNanoseconds = .nanoseconds(milliseconds: restartMilliseconds)
         threads = WorkerThreads(limit: cluster.nodes.count, name: "dmq-node")
     }
 

@@ -16,7 +16,7 @@ enum UpCommand {
         return try await run(
             count: count, directory: command.text("dir"), port: command.integer("port"),
             settings: command.texts("set"),
-            restartMilliseconds: ClientOptions.milliseconds(command.duration("restart")))
+            restartMilliseconds: command.duration("restart").wholeMilliseconds)
     }
 
     /// More nodes would only share the machine's processors.

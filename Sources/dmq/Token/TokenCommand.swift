@@ -54,7 +54,7 @@ enum TokenCommand {
         ])
 
     private static func milliseconds(_ command: ParsedCommand, _ option: String) -> Int64? {
-        command.has(option) ? ClientOptions.milliseconds(command.duration(option)) : nil
+        command.has(option) ? command.duration(option).wholeMilliseconds : nil
     }
 
     private static func time(_ milliseconds: Int64) -> String {

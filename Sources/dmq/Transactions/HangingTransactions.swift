@@ -20,13 +20,13 @@ struct HangingTransactions {
     func run() async throws -> Bool {
         let admin = Admin(client, command)
         let choice = try PartitionChoice(command.texts("topic"))
-        let oldest = ClientOptions.milliseconds(command.duration("open-for"))
+        let oldest = command.duration("open-for").wholeMilliseconds
         let now = SystemClock().wallClockMilliseconds()
         var unavailable = Unavailable()
         let partitions = try await partitions(choice, admin)
         let producers = unavailable.take(try await admin.describeProducers(of: partitions))
         let suspects = producers.values.joined().filter {
-            $0.transactionStart != nil && now - $0.lastTimestamp >= oldest
+            $0.transactionStart != nil && now.subtractingSaturated($0.lastTimestamp) >= oldest
         }
         unavailable.complain()
         if suspects.isEmpty { return unavailable.isEmpty }

@@ -78,7 +78,9 @@ final class ConnectionAuthentication {
         if isOptional && principal == nil { return true }
         guard sessionEnd != .max, let renewedAt else { return sessionEnd != .max }
         // Tokens may end within that second.
-        return now >= min(renewedAt + Self.renewalNanoseconds, sessionEnd - Self.renewalNanoseconds)
+        return now
+            >= min(
+                renewedAt + Self.renewalNanoseconds, sessionEnd.subtractingSaturated(Self.renewalNanoseconds))
     }
 
     /// ApiVersions has been answered.
@@ -142,7 +144,8 @@ final class ConnectionAuthentication {
                     // Less than a millisecond would stand for a session without end.
                     milliseconds = max(1, milliseconds > 0 ? min(milliseconds, lifetime) : lifetime)
                 }
-                sessionEnd = milliseconds > 0 ? now.adding(milliseconds) : .max
+                // `.max` stands for a session that cannot be renewed.
+                sessionEnd = milliseconds > 0 ? min(now.adding(milliseconds: milliseconds), .max - 1) : .max
                 return (token, milliseconds)
             case nil: throw SaslFailure("no login is under way")
             }
@@ -175,12 +178,5 @@ private struct RefusedMechanism: SaslServer {
             "the session was renewed with another mechanism",
             message: "SASL mechanism '\(mechanism.name)' requested by client is not supported for"
                 + " re-authentication of mechanism '\(previous.name)'")
-    }
-}
-
-extension UInt64 {
-    fileprivate func adding(_ milliseconds: Int64) -> UInt64 {
-        let (sum, overflows) = addingReportingOverflow(UInt64(milliseconds) * 1_000_000)
-        return overflows ? .max - 1 : sum
     }
 }

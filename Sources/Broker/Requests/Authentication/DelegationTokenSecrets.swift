@@ -81,6 +81,7 @@ final class DelegationTokenSecrets: Sendable {
         else { return nil }
         return ScramServer.TokenLogin(
             credential: credential, owner: owner,
-            milliseconds: max(1, min(token.expirationTimestamp, token.maxTimestamp) - now))
+            milliseconds: max(1, min(token.expirationTimestamp, token.maxTimestamp).subtractingSaturated(now))
+        )
     }
 }

@@ -34,13 +34,13 @@ final class LoginLimiter: Sendable {
                 addresses = addresses.filter { $0.value.waitingCount > 0 }
             }
             var address = addresses[host] ?? Address()
-            let (delay, pace) = (UInt64(max(milliseconds, 0)), UInt64(Self.paceMilliseconds))
-            let earliest = address.lastAnswer == 0 ? 0 : address.lastAnswer + pace * 1_000_000
-            let answer = max(now + delay * 1_000_000, earliest)
+            let earliest =
+                address.lastAnswer == 0 ? 0 : address.lastAnswer.adding(milliseconds: Self.paceMilliseconds)
+            let answer = max(now.adding(milliseconds: milliseconds), earliest)
             address.waitingCount += 1
             address.lastAnswer = answer
             addresses[host] = address
-            return Int64(clamping: (answer - now + 999_999) / 1_000_000)
+            return (answer - now).millisecondsRoundedUp
         }
     }
 
