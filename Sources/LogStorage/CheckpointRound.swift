@@ -48,6 +48,7 @@ public final class CheckpointRound: @unchecked Sendable {
 /// What a round has of one log.
 struct CheckpointPart {
     let log: PartitionLog
+    fileprivate let directory: LogDirectory
     /// Nil: nothing was changed since the log was opened.
     let recoveryPoint: Offset?
     /// `PartitionLog.cutCount` when the part was made.
@@ -88,6 +89,9 @@ struct CheckpointPart {
             try file.sync(.data)
         } catch {
             failure = error
+            // The kernel reports a failed sync only once, so it counts even if the part is dropped later.
+            // Whether a missing file is a failure is decided on the lane: the log may have been deleted.
+            if error.errno != .noSuchFile { _ = directory.writeFailed(error) }
         }
     }
 
@@ -104,7 +108,8 @@ extension PartitionLog {
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {
             return CheckpointPart(
-                log: self, recoveryPoint: nil, cutCount: cutCount, segment: segments.active, offsets: nil,
+                log: self, directory: directory, recoveryPoint: nil, cutCount: cutCount,
+                segment: segments.active, offsets: nil,
                 times: nil, transactions: nil, snapshot: nil)
         }
         let point = commit.recoveryPoint
@@ -116,7 +121,8 @@ extension PartitionLog {
                 path: place.filePath(.producerSnapshot, point) + LogLayout.temporarySuffix,
                 fileSystem: place.fileSystem) : nil
         return CheckpointPart(
-            log: self, recoveryPoint: point, cutCount: cutCount, segment: segments.active,
+            log: self, directory: directory, recoveryPoint: point, cutCount: cutCount,
+            segment: segments.active,
             offsets: segments.active.openedOffsetIndex?.unsynced,
             times: segments.active.openedTimeIndex?.unsynced,
             transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot)
@@ -155,7 +161,10 @@ extension LogManager {
     ///   lane waits for: it returns after each of these, so that others get their turn.
     public func take(_ round: CheckpointRound) -> Bool {
         while let part = round.parts.popLast() {
-            guard part.log.directory.failure == nil else { continue }
+            guard part.directory.failure == nil else {
+                if let failure = part.failure { round.refusal = part.directory.fail(failure) }
+                continue
+            }
             guard part.isCurrent else {
                 part.snapshot?.discard()
                 continue

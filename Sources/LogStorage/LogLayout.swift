@@ -15,6 +15,7 @@
 //       ... with .deleted (to be removed), .cleaned (compaction not finished), .swap (compaction finished)
 //       leader-epoch-checkpoint            first offset of each leader epoch
 //       partition.metadata                 the topic's ID
+//       .dmq_purgedoffset                  up to where compaction has removed tombstones and markers
 //
 // A name followed by `.tmp` is a write that was not finished; it may be removed when the log directory is
 // opened.
@@ -90,6 +91,7 @@ public enum LogLayout {
     // In a partition's directory.
     public static let leaderEpochCheckpoint = "leader-epoch-checkpoint"
     public static let partitionMetadata = "partition.metadata"
+    public static let purgedOffsetFile = ".dmq_purgedoffset"
 
     /// Ends the name of a file that is being written, to be renamed when it is whole.
     public static let temporarySuffix = ".tmp"

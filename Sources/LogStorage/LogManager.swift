@@ -66,6 +66,7 @@ public final class LogManager: RecoveryPointKeeper {
         _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration
     ) throws(LogError) -> PartitionLog {
         invariant(logs[partition] == nil, "\(partition) has a log already")
+        try putAwayLeftover(of: partition)
         let present = store.directory(holding: partition)
         guard let opened = present ?? emptiestDirectory() else {
             throw .directoryOffline(path: "log.dirs", reason: "no log directory works")
@@ -133,6 +134,8 @@ public final class LogManager: RecoveryPointKeeper {
     func putAway(_ log: PartitionLog, id: (UInt64, UInt64)) throws(LogError) {
         let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
         let name = LogLayout.directoryName(log.partition, .delete, id: id)
+        // Before the rename: a cleaner thread that misses its files must find its round cancelled.
+        log.cancelCleaning()
         try log.place.move(to: LogLayout.path(log.directory.path, name))
         deletions.append(
             Deletion(

@@ -50,6 +50,7 @@ struct LogRecovery {
         if log.logStartOffset > log.logEndOffset { try startAboveEnd() }
         log.checkpointedLogStartOffset = opening.logStartOffset ?? .zero
         log.checkpointedRecoveryPoint = min(opening.recoveryPoint ?? .zero, log.logEndOffset)
+        log.purgedEndOffset = try readPurgedEndOffset()
         try recoverLeaderEpochs()
         try recoverProducers()
         try publishIndexes()
@@ -279,6 +280,7 @@ struct LogRecovery {
     ) throws -> Bool {
         if start == nil { try resetIndexes(of: segment, recoveryPoint) }
         let file = try segment.reopenForWriting()
+        if !opening.wasShutDownCleanly { segment.discardCache(of: file, from: start?.position ?? 0) }
         let fileByteCount = try file.byteCount()
         scannedFrom = min(scannedFrom ?? .zero + Int64.max, start?.offset ?? segment.baseOffset)
         let buffer = IOBuffer(

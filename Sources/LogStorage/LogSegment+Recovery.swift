@@ -60,6 +60,27 @@ extension LogSegment {
         return try file()
     }
 
+    /// Makes reads of `file` from `position` on show what the disk has. After a failed sync the page cache
+    /// outlives the process with bytes that no sync will write, and recovery would count them as durable.
+    func discardCache(of file: any File, from position: Int64 = 0) {
+        guard let error = file.discardCache(from: position) else { return }
+        // No failure of the directory: the lost pages are gone now, and a disk that is still broken fails the
+        // syncs of this recovery.
+        place.directory.logger.log(
+            .warn, "unsynced writes of the previous process were lost", [LogField("reason", error)])
+    }
+
+    private func discardIndexCaches() throws(IOError) {
+        for kind in LogFileKind.allCases where kind.isIndex {
+            do throws(IOError) {
+                discardCache(of: try place.fileSystem.open(place.filePath(kind, baseOffset), .read))
+            } catch {
+                // Only a segment with aborted transactions has a transaction index.
+                guard error.errno == .noSuchFile else { throw error }
+            }
+        }
+    }
+
     /// Keeps what the indexes say of the batches below the recovery point, which was synced before that was
     /// written down, and drops the rest: a crash may have left anything there.
     ///
@@ -69,6 +90,7 @@ extension LogSegment {
     {
         releaseFiles()
         isSealed = false
+        try discardIndexCaches()
         // Opened as they are, with whatever a crash left behind the entries that count, and never made anew:
         // what they say of the log below the recovery point is nowhere else.
         let offsets = try OffsetIndex.openForAppend(

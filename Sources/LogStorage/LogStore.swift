@@ -191,7 +191,7 @@ public final class LogStore: Sendable {
     func removeDirectory(_ path: String, of directory: LogDirectory) {
         do {
             for entry in try directory.fileSystem.contents(ofDirectory: path) {
-                try directory.fileSystem.remove(LogLayout.path(path, entry.name))
+                try SegmentSwap.removeIfPresent(LogLayout.path(path, entry.name), directory.fileSystem)
             }
             try directory.fileSystem.removeDirectory(path)
         } catch {

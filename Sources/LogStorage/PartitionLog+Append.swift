@@ -39,6 +39,8 @@ private struct AppendSummary {
     var recordCount: Int64 = 0
     var maxTimestamp = Timestamp.none
     var lastOffset = Offset(-1)
+    /// From here on no offset is without a record.
+    var gapEnd = Offset.zero
     /// Of the last batch seen; with one batch, its.
     var header: RecordBatchHeader?
 
@@ -116,14 +118,18 @@ extension PartitionLog {
     /// Appends record batches as the leader sent them, offsets and epochs included. Where they do not fit
     /// into one segment, they go into several, and a full disk may take only the first of them.
     ///
-    /// - Parameter leaderEpoch: of the leader, which has no batch of a later one.
+    /// - Parameters:
+    ///   - leaderEpoch: of the leader, which has no batch of a later one.
+    ///   - leaderHighWatermark: see `inheritPurge`.
     /// - Returns: the log end offset.
     public func appendAsFollower(
-        _ batches: BufferSlice, leaderEpoch: LeaderEpoch? = nil, durably: Bool
+        _ batches: BufferSlice, leaderEpoch: LeaderEpoch? = nil, leaderHighWatermark: Offset = .zero,
+        durably: Bool
     ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable()
         let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
+        try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount {
             return try append(batches, summary, durably: durably)
         }
@@ -242,6 +248,8 @@ extension PartitionLog {
             if let leaderEpoch, header.partitionLeaderEpoch > leaderEpoch {
                 throw .unexpectedLeaderEpoch(found: header.partitionLeaderEpoch, current: leaderEpoch)
             }
+            if header.baseOffset > expected { summary.gapEnd = header.baseOffset }
+            if header.recordCount <= header.lastOffsetDelta { summary.gapEnd = header.nextOffset }
             expected = header.nextOffset
             summary.note(header)
             start += header.byteCount

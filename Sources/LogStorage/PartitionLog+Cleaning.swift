@@ -42,7 +42,7 @@ extension PartitionLog {
     // MARK: Planning
 
     /// How much of the log is worth compacting; nil when it is not compacted (`cleanup.policy`), a round is
-    /// going on, or an earlier one failed.
+    /// going on, an earlier one failed, or the log is being moved.
     ///
     /// - Parameter afterCheckpoint: as it will be when a checkpoint has written down what is synced now.
     public func cleanability(afterCheckpoint: Bool = false) throws(LogError) -> Cleanability? {
@@ -50,7 +50,7 @@ extension PartitionLog {
         // The last batch of each producer stays, as far as the log goes and no further.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
-            cleaning.uncleanableReason == nil
+            cleaning.uncleanableReason == nil, copyInProgress == nil
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0
@@ -112,7 +112,7 @@ extension PartitionLog {
             configuration: configuration, sources: sources,
             deletedEndOffset: min(checkpointedLogStartOffset, logStartOffset), abortedTransactions: aborted,
             producers: active,
-            now: lane.now, highWatermark: highWatermark, cancellation: cancellation)
+            now: lane.now, mayPurge: mayPurge, highWatermark: highWatermark, cancellation: cancellation)
     }
 
     // MARK: Committing
@@ -120,11 +120,12 @@ extension PartitionLog {
     /// Puts a compacted segment in the place of its sources, durably. Slices of the sources stay readable.
     ///
     /// Blocks for a few syncs of the directory.
-    /// - Returns: false when the sources are not there any more as the round saw them; the round is to be
-    ///   ended then.
+    /// - Returns: false when the sources are not there any more as the round saw them, or purging is
+    ///   deferred by now; the round is to be ended then.
     public func commit(_ group: CleanedGroup, of plan: CleanerPlan) throws(LogError) -> Bool {
         try checkUsable()
-        guard let range = range(of: group, plan), try isWhole(group) else {
+        guard let range = range(of: group, plan), group.purgedEndOffset == nil || mayPurge, try isWhole(group)
+        else {
             CleanedSegmentWriter.discard(group.baseOffset, plan)
             return false
         }
@@ -132,6 +133,7 @@ extension PartitionLog {
         if syncedEndOffset < min(plan.highWatermark, logEndOffset) { try syncNow() }
         let names: any OpenDirectory
         do { names = try place.openDirectory() } catch { throw directory.writeFailed(error) }
+        try notePurge(of: group, plan)
         try removeSnapshots(before: group.nextBaseOffset)
         do {
             try SegmentSwap.decide(group.baseOffset, in: place, names)
@@ -156,6 +158,18 @@ extension PartitionLog {
         for source in segments.replace(range, with: segment) { source.releaseFiles() }
         readPositions.removeAll()
         return true
+    }
+
+    /// Durable before the swap is decided.
+    private func notePurge(of group: CleanedGroup, _ plan: CleanerPlan) throws(LogError) {
+        guard let offset = group.purgedEndOffset else { return }
+        do {
+            try setPurgedEndOffset(max(purgedEndOffset, offset))
+        } catch {
+            CleanedSegmentWriter.discard(group.baseOffset, plan)
+            throw error
+        }
+        purgeCount += 1
     }
 
     /// Where the sources of a group are among the segments; nil when something has happened to them.

@@ -90,6 +90,7 @@ extension PartitionLog {
             readPositions.removeAll()
             cancelCleaning()
             let cut = try cut(at: offset)
+            copyInProgress?.noteTruncation(to: cut.endOffset)
             let segment = segments[cut.segmentIndex]
             try removeSegments(from: cut.segmentIndex + 1)
             try segment.truncate(to: cut.endOffset, position: cut.position, configuration: configuration)
@@ -150,6 +151,7 @@ extension PartitionLog {
         cutCount += 1
         readPositions.removeAll()
         cancelCleaning()
+        copyInProgress?.noteTruncation(to: .zero)
         // A start that finds no segment has the log begin where the checkpoint says: not below what was given
         // out.
         if offset > checkpointedLogStartOffset { try writeLogStart(offset) }

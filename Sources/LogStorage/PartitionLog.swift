@@ -8,6 +8,14 @@ public protocol PartitionLogObserver: AnyObject {
     func logAdvanced(_ log: PartitionLog)
     /// Appends from `offset` on, which had been taken, did not reach the disk and are not in the log.
     func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError)
+
+    /// Whether compaction has to keep expired tombstones and transaction markers for now.
+    var defersPurging: Bool { get }
+}
+
+extension PartitionLogObserver {
+    /// Only the leader of a replicated partition has a reason.
+    public var defersPurging: Bool { false }
 }
 
 /// Keeps the checkpoints of a log directory from saying of a log what does not hold any more.
@@ -84,6 +92,12 @@ public final class PartitionLog {
     var notedLogStartOffset: Offset
     /// How far the log is compacted, and the round that is at it.
     var cleaning = CleaningState()
+    /// Set while the log is copied to another log directory. It is not compacted meanwhile.
+    var copyInProgress: CopyInProgress?
+    /// No tombstone or transaction marker from this offset on was purged; see PartitionLog+Purging.swift.
+    public internal(set) var purgedEndOffset: Offset
+    /// Counts the compacted segments that have purged something since the log was opened.
+    public internal(set) var purgeCount = 0
 
     /// The first offset that readers may ask for.
     public internal(set) var logStartOffset: Offset
@@ -108,6 +122,7 @@ public final class PartitionLog {
         snapshotOffset = contents.snapshotOffset
         damage = contents.damage
         birth = contents.birth
+        purgedEndOffset = contents.purgedEndOffset
         isUntouched = contents.isUntouched
         logStartOffset = contents.logStartOffset
         highWatermark = contents.logStartOffset

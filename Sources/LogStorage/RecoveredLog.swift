@@ -11,6 +11,7 @@ struct RecoveredLog {
     var damage: [LogDamage] = []
     var logStartOffset = Offset.zero
     var logEndOffset = Offset.zero
+    var purgedEndOffset = Offset.zero
     /// Everything below is on stable storage when `syncs` are done.
     var recoveryPoint = Offset.zero
     var syncs = RecoverySyncs()

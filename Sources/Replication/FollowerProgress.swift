@@ -18,6 +18,8 @@ public struct FollowerProgress: Sendable, Equatable {
     /// request does not say, and is the latest.
     public var requestNumber: UInt64?
 
+    var isLogEmpty: Bool { lastFetchedEpoch == .none }
+
     public init(
         nodeID: Int32, brokerEpoch: Int64, fetchOffset: Offset, syncedEndOffset: Offset?,
         logStartOffset: Offset, lastFetchedEpoch: LeaderEpoch, requestNumber: UInt64? = nil

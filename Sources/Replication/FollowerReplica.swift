@@ -77,6 +77,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     ///
     /// Only before the first fetch, and not while in sync: a leader counts on the records that it knows of.
     func beginFetching(nodeID: Int32) throws(LogError) {
+        try log.limitPurgedEndOffset()
         defer { hasFetched = true }
         guard !hasFetched, !assignment.inSyncReplicas.contains(nodeID), let offset = log.firstDamagedOffset
         else { return }
@@ -160,14 +161,19 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     /// The log is a part of the leader's. Appends the records that follow in it, queued on return.
     func append(_ records: BufferSlice?, highWatermark: Offset, logStart: Offset) throws(LogError) {
-        if let records, records.byteCount > 0 { try append(records, logStart: logStart) }
+        if let records, records.byteCount > 0 {
+            try appendBatches(records, highWatermark: highWatermark, logStart: logStart)
+        }
         leaderOffsets = (highWatermark, logStart)
         followLeaderOffsets()
     }
 
-    private func append(_ records: BufferSlice, logStart: Offset) throws(LogError) {
+    private func appendBatches(_ records: BufferSlice, highWatermark: Offset, logStart: Offset)
+        throws(LogError)
+    {
         do {
-            _ = try log.appendAsFollower(records, leaderEpoch: leaderEpoch, durably: isSynced)
+            _ = try log.appendAsFollower(
+                records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced)
         } catch {
             guard case .unexpectedOffset(let found, _) = error, found < log.logEndOffset,
                 max(log.logStartOffset, logStart) >= log.logEndOffset
@@ -175,7 +181,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             // The leader's log starts inside of a batch, because records were deleted. A log with nothing
             // behind that start begins with the whole batch; its start follows the leader's afterwards.
             try log.truncateFullyAndStart(at: found)
-            _ = try log.appendAsFollower(records, leaderEpoch: leaderEpoch, durably: isSynced)
+            _ = try log.appendAsFollower(
+                records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced)
         }
     }
 
@@ -196,12 +203,14 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         } else {
             try log.truncate(to: endOffset)
         }
+        try log.limitPurgedEndOffset()
     }
 
-    /// The records of this log are older than all of the leader's: it goes on, empty, where the leader's log
-    /// starts.
+    /// Drops all records and goes on where the leader's log starts: they are older than all of the leader's,
+    /// or the leader has purged tombstones that would have to follow them.
     func startAnew(at leaderLogStart: Offset) throws(LogError) {
         leaderOffsets = nil
         try log.truncateFullyAndStart(at: leaderLogStart)
+        try log.limitPurgedEndOffset()
     }
 }

@@ -91,7 +91,7 @@ extension LeaderReplica {
 
     /// Whether a follower's broker is the one that is registered, and may lead: one that was started anew has
     /// to fetch again first, for its disk may have lost something (KIP-841, KIP-966).
-    private func mayJoin(_ follower: RemoteReplica) -> Bool {
+    func mayJoin(_ follower: RemoteReplica) -> Bool {
         guard let epoch = follower.brokerEpoch else { return false }
         return context.brokerEpochs[follower.nodeID] == epoch
     }
@@ -144,14 +144,14 @@ extension LeaderReplica {
         guard progress.lastFetchedEpoch <= leaderEpoch else {
             throw .unknownLeaderEpoch(partition, asked: progress.lastFetchedEpoch, current: leaderEpoch)
         }
-        if let diverging = divergence(
-            from: progress.fetchOffset, lastFetchedEpoch: progress.lastFetchedEpoch)
-        {
+        if let diverging = divergence(of: progress) {
+            if diverging == .wholeLog { followers[index].abandonCopy(progress) }
             return diverging
         }
         guard progress.fetchOffset <= log.writtenEndOffset else { throw outOfRange(progress.fetchOffset) }
         followers[index].take(
-            progress, leaderEndOffset: log.writtenEndOffset, isSynced: isSynced, now: now)
+            progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.purgeCount, isSynced: isSynced,
+            now: now)
         updateCount(index, now: now)
         proposeAddition(index, now)
         if watch == .none && needsTicks { beginWatch() }

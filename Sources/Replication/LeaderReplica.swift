@@ -51,6 +51,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         log.observer = observer
         do {
             try log.assignLeaderEpoch(assignment.leaderEpoch)
+            try log.limitPurgedEndOffset()
         } catch {
             throw .log(assignment.partition, error)
         }
@@ -283,6 +284,8 @@ private final class ObserverRelay: PartitionLogObserver {
     private unowned let replica: LeaderReplica
 
     init(to replica: LeaderReplica) { self.replica = replica }
+
+    var defersPurging: Bool { replica.defersPurging }
 
     func logAdvanced(_ log: PartitionLog) { replica.logAdvanced(log) }
 

@@ -16,6 +16,8 @@ struct RemoteReplica {
     /// Where the leader's log ended at some earlier fetch. When the follower gets there it has caught up with
     /// the leader of that time. Stays until then: each fetch of a busy partition finds a longer log.
     private var mark: (endOffset: Offset, time: Duration)?
+    /// `PartitionLog.purgeCount` when the follower began to fill an empty log; nil if it has not.
+    private(set) var copyPurgeCount: Int?
     /// Whether the high watermark waits for it.
     var counts = false
 
@@ -35,13 +37,12 @@ struct RemoteReplica {
     /// another way than the fetch that waits for records, and may overtake it.
     /// - Parameter leaderEndOffset: up to which the follower could have read.
     mutating func take(
-        _ progress: FollowerProgress, leaderEndOffset: Offset, isSynced: Bool, now: Duration
+        _ progress: FollowerProgress, leaderEndOffset: Offset, purgeCount: Int, isSynced: Bool, now: Duration
     ) {
-        if progress.brokerEpoch == brokerEpoch, let latest = requestNumber,
-            let number = progress.requestNumber, number < latest
-        {
-            return
-        }
+        if isOvertaken(progress) { return }
+        if progress.brokerEpoch != brokerEpoch { copyPurgeCount = nil }
+        // The oldest count stays: the follower may still append the response to an earlier request.
+        if progress.isLogEmpty && copyPurgeCount == nil { copyPurgeCount = purgeCount }
         requestNumber = progress.requestNumber
         brokerEpoch = progress.brokerEpoch
         logEndOffset = progress.fetchOffset
@@ -57,6 +58,20 @@ struct RemoteReplica {
         } else {
             mark = (leaderEndOffset, now)
         }
+    }
+
+    private func isOvertaken(_ progress: FollowerProgress) -> Bool {
+        guard progress.brokerEpoch == brokerEpoch, let latest = requestNumber,
+            let number = progress.requestNumber
+        else { return false }
+        return number < latest
+    }
+
+    /// The follower is told to drop its log. Its next fetch with an empty log begins a new copy.
+    mutating func abandonCopy(_ progress: FollowerProgress) {
+        if isOvertaken(progress) { return }
+        copyPurgeCount = nil
+        if progress.brokerEpoch == brokerEpoch { requestNumber = progress.requestNumber }
     }
 
     /// Whether the follower has been without everything for no longer than `maximumLag`.

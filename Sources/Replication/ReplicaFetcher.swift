@@ -352,6 +352,11 @@ final class ReplicaFetcher {
                     records, highWatermark: fetched.highWatermark, logStart: fetched.logStartOffset)
                 replica.fetchState.failureCount = 0
                 replica.fetchState.hasRefused = false
+            case .diverging(let diverging) where diverging == .wholeLog:
+                context.logger.log(
+                    .warn, "log is copied again: compaction has removed tombstones that this replica lacks",
+                    [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
+                try replica.startAnew(at: max(fetched.logStartOffset, .zero))
             case .diverging(let diverging):
                 guard asked.lastFetchedEpoch == log.latestLeaderEpoch else { return }
                 try replica.truncate(to: diverging)

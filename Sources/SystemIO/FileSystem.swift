@@ -110,6 +110,14 @@ public protocol File: AnyObject, Sendable {
     func map(byteCount: Int, _ access: MapAccess) throws(IOError) -> MappedRegion
 
     func advise(_ advice: AccessAdvice, _ range: Range<Int64>)
+
+    /// Writes modified pages back, then drops the page cache from `position` on, so that reads show what the
+    /// disk has. Linux keeps the pages of a failed write-back and marks them clean: they stay readable, but
+    /// no later sync writes them. Makes nothing durable. The file must not be mapped.
+    ///
+    /// - Returns: the error of a write-back, also of an earlier one that no sync has reported yet. The pages
+    ///   are dropped in spite of it, and later syncs do not report it again.
+    func discardCache(from position: Int64) -> IOError?
 }
 
 extension File {

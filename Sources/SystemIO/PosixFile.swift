@@ -119,4 +119,19 @@ public final class PosixFile: File {
         // A hint that is not taken changes nothing that the caller relies on.
         _ = posix_fadvise(descriptor, off_t(range.lowerBound), range.count, number)
     }
+
+    public func discardCache(from position: Int64) -> IOError? {
+        // The kernel keeps a folio that lies only partly in the range.
+        let start = off_t(position - position % Self.largestFolioByteCount)
+        // Unlike fdatasync, this does not flush the device, so it costs nothing for an unmodified file. Where
+        // it has no effect, modified pages stay in the cache, and the next sync writes them or fails.
+        let errno = SystemCall.once { sync_file_range(descriptor, start, 0, Self.writeAndWait) }
+        _ = posix_fadvise(descriptor, start, 0, POSIX_FADV_DONTNEED)
+        guard let errno, !errno.meansNotOffered else { return nil }
+        return IOError(.sync, path, errno)
+    }
+
+    private static let largestFolioByteCount: Int64 = 2 << 20
+    /// SYNC_FILE_RANGE_WAIT_BEFORE, SYNC_FILE_RANGE_WRITE and SYNC_FILE_RANGE_WAIT_AFTER.
+    private static let writeAndWait: UInt32 = 7
 }

@@ -140,6 +140,14 @@ public struct FileSystemConformance: Sendable, CustomStringConvertible {
                     try files.syncDirectory(root + "/none")
                 }
             },
+            .init(name: "discarding the cache keeps what was written") { files, root in
+                let file = try files.open(root + "/file", .createNew)
+                try write([1, 2, 3], to: file, at: 0)
+                try expect(try files.open(root + "/file", .read).discardCache(from: 1) == nil, "no error")
+                let buffer = IOBuffer(byteCount: 3)
+                try expect(try file.read(into: buffer, 0..<3, at: 0) == 3, "size")
+                try expect(buffer.bytes(2..<3).unsafeLoad(as: UInt8.self) == 3, "content")
+            },
             .init(name: "a mapping shows the file, and its stores reach the file") { files, root in
                 let file = try files.open(root + "/file", .createNew)
                 try write([1, 2, 3], to: file, at: 0)

@@ -41,6 +41,26 @@ extension SimulatedDisk {
         }
     }
 
+    /// The kernel fails to write the modified pages of a file back, and marks them clean. The next sync of
+    /// the file reports that. No process may have the file open.
+    public func failWriteBack(of path: String) {
+        lock.withLock {
+            let inode = existingInode(path)
+            for page in inode.dirty.keys.sorted() { inode.abandon(page: page, through: inode.sequence) }
+            if inode.showsLostBytes { inode.hasUnreportedError = true }
+            trace?.note("fail write-back", detail: path)
+        }
+    }
+
+    /// Whether reads of a file show bytes that a failed sync or write-back has lost.
+    public func showsLostBytes(_ path: String) -> Bool {
+        lock.withLock { existingInode(path).showsLostBytes }
+    }
+
+    /// Whether a failed sync of a directory has lost changes of names. A real file system aborts its journal
+    /// then, and has to be mounted again.
+    public var hasLostNames: Bool { lock.withLock { journal.changes.contains { $0.isAbandoned } } }
+
     /// Brings back the true bytes of all files, wherever they were not written since.
     public func liftDamage() {
         lock.withLock {

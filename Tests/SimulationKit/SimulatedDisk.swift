@@ -24,6 +24,9 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// What its files hold of this process's address space.
     public let reservations = ReservationCount()
 
+    /// Called before each operation, on its thread: lets a test do in between what another thread might.
+    public var beforeOperation: ((IOOperation, _ path: String) -> Void)?
+
     let lock = RecursiveLock()
     var generator: SeededGenerator
     var root = SimulatedDirectory(number: 0)
@@ -181,6 +184,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         byteCount: Int64 = 0, detail: @autoclosure () -> String = "", takesTime: Bool = true,
         cutShort: ((_ byPowerLoss: Bool) -> Void)? = nil, _ body: (_ isShort: Bool) throws(Refusal) -> Result
     ) throws(IOError) -> Result {
+        beforeOperation?(operation, path)
         let outcome: Swift.Result<Result, Refusal> = lock.withLock {
             () -> Swift.Result<Result, Refusal> in
             guard process.isAlive, !powerIsOff else { return .failure(Refusal(.inputOutput)) }

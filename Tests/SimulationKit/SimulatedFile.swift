@@ -155,6 +155,7 @@ public final class SimulatedFile: File, @unchecked Sendable {
             (isLost) throws(Refusal) in
             if isLost { return failed(false) }
             disk.accounting(inode) { inode.apply(inode.snapshot()) }
+            if inode.takeUnreportedError() { throw Refusal(.inputOutput) }
         }
     }
 
@@ -178,6 +179,21 @@ public final class SimulatedFile: File, @unchecked Sendable {
             .advise, path, process, changes: false, at: range.lowerBound, byteCount: Int64(range.count),
             detail: "\(advice)"
         ) { (_) throws(Refusal) in }
+    }
+
+    /// Modified pages stay as they are: writing them back promises nothing.
+    public func discardCache(from position: Int64) -> IOError? {
+        let hadError = try? disk.perform(
+            .advise, path, process, changes: false, at: position, detail: "discard"
+        ) {
+            (_) throws(Refusal) -> Bool in
+            inode.noticeMappedStores()
+            inode.evictAbandoned(from: Int(position) / DiskGeometry.pageByteCount) {
+                disk.generator.chance(1, in: 2)
+            }
+            return inode.takeUnreportedError()
+        }
+        return hadError == true ? IOError(.sync, path, .inputOutput) : nil
     }
 }
 
@@ -224,6 +240,7 @@ final class SimulatedMapping: MappingOwner, @unchecked Sendable {
         ) { (isLost) throws(Refusal) in
             if isLost { return failed(false) }
             disk.accounting(inode) { inode.syncMapping(range) }
+            if inode.takeUnreportedError() { throw Refusal(.inputOutput) }
         }
     }
 }

@@ -58,6 +58,7 @@ extension SimulatedInode {
         writtenByteCount = syncedByteCount
         dirty.removeAll()
         abandoned.removeAll()
+        hasUnreportedError = false
         sizeChanges.removeAll()
         patches.removeAll()
         forgetMappings()

@@ -134,8 +134,9 @@ extension SimulatedInode {
     /// Drops the pages that no sync will carry any more from the page cache: from now on they read as the
     /// disk has them, each sector with what was synced or, if `reached`, with what the failed sync was to
     /// carry.
-    func evictAbandoned(whereReached reached: () -> Bool) {
-        for page in abandoned.keys.sorted() {
+    func evictAbandoned(from firstPage: Int = 0, whereReached reached: () -> Bool) {
+        for page in abandoned.keys.sorted() where page >= firstPage {
+            abandoned[page] = nil
             for sector in page * DiskGeometry.sectorsPerPage..<(page + 1) * DiskGeometry.sectorsPerPage {
                 let start = sector * DiskGeometry.sectorByteCount
                 guard start < writtenByteCount else { break }
@@ -147,7 +148,19 @@ extension SimulatedInode {
                 }
             }
         }
-        abandoned.removeAll()
+    }
+
+    /// Whether the page cache shows bytes that the disk lacks and that no sync will carry.
+    var showsLostBytes: Bool {
+        abandoned.keys.contains {
+            !written.equals(synced, DiskGeometry.bytes(ofPage: $0).clamped(to: 0..<writtenByteCount))
+        }
+    }
+
+    /// Linux reports a failed write-back once, also to a process that opens the file later.
+    func takeUnreportedError() -> Bool {
+        defer { hasUnreportedError = false }
+        return hasUnreportedError
     }
 
     /// The kernel writes some sectors back by itself: they survive, though nobody was promised so.

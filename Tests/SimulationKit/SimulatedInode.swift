@@ -28,6 +28,8 @@ final class SimulatedInode {
     var dirty: [Int: UInt64] = [:]
     /// Lost to a failed sync.
     var abandoned: [Int: AbandonedPage] = [:]
+    /// A write-back has failed since the last sync.
+    var hasUnreportedError = false
     /// The sizes that the file went through since it was last synced, merged where it only grew or only
     /// shrank.
     var sizeChanges: [SizeChange] = []

@@ -199,7 +199,7 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
         let diverging =
             isFirstRead
             ? try leader.takeProgress(progress(part, follower), now: core.monotonicTime)
-            : leader.divergence(from: part.fetchOffset, lastFetchedEpoch: part.lastFetchedEpoch)
+            : leader.divergence(of: progress(part, follower))
         if let diverging { return FetchAnswer(diverging, leader.log) }
         // A follower that only reports its progress.
         if part.maxBytes == 0 { return FetchAnswer(leader.log) }

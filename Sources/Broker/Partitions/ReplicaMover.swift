@@ -16,8 +16,7 @@ final class ReplicaMover: @unchecked Sendable {
     private let copier: ReplicaCopier
     /// Called when the log of a partition is in use in its new directory.
     var moved: (TopicPartition) -> Void = { _ in }
-    /// Where to, of those that wait or are at it; bounded by the partitions of the lane.
-    private var targets: [TopicPartition: OpenedDirectory] = [:]
+    /// Bounded by the partitions of the lane. `LogManager` knows the targets, and forgets them with a log.
     private var waiting: [TopicPartition] = []
     private var current: LogMove?
 
@@ -44,7 +43,7 @@ final class ReplicaMover: @unchecked Sendable {
         }
         guard log.directory.failure == nil else { return .kafkaStorageError }
         if core.logs.cordonedPaths.contains(path) { return .invalidReplicaAssignment }
-        if targets[partition] === target { return .none }
+        if core.logs.announcedTarget(of: partition) === target.directory { return .none }
         forget(partition)
         let (high, low) = SystemRandom.identifier()
         do throws(LogError) {
@@ -53,7 +52,6 @@ final class ReplicaMover: @unchecked Sendable {
             fail(partition, error)
             return .kafkaStorageError
         }
-        targets[partition] = target
         waiting.append(partition)
         beginNext()
         return .none
@@ -61,7 +59,6 @@ final class ReplicaMover: @unchecked Sendable {
 
     /// Ends a move that is not wanted any more.
     private func forget(_ partition: TopicPartition) {
-        guard targets.removeValue(forKey: partition) != nil else { return }
         waiting.removeAll { $0 == partition }
         core.logs.cancelMove(of: partition)
         if current?.partition == partition { current = nil }
@@ -70,10 +67,9 @@ final class ReplicaMover: @unchecked Sendable {
     private func beginNext() {
         while current == nil, !waiting.isEmpty {
             let partition = waiting.removeFirst()
-            guard let target = targets[partition], core.logs[partition] != nil else {
-                targets[partition] = nil
-                continue
-            }
+            guard let directory = core.logs.announcedTarget(of: partition),
+                let target = core.logs.store.opened(directory)
+            else { continue }
             let (high, low) = SystemRandom.identifier()
             do throws(LogError) {
                 let move = try core.logs.beginMove(of: partition, to: target, id: (high, low))
@@ -103,7 +99,7 @@ final class ReplicaMover: @unchecked Sendable {
     private func take(_ result: Result<BufferSlice, LogError>, of move: LogMove) {
         guard core.logs.move(of: move.partition) === move else { return abandon(move) }
         do throws(LogError) {
-            try move.append(try result.get())
+            if !move.isSliceStale { try move.append(try result.get()) }
             copyNext(move)
         } catch {
             fail(move.partition, error)
@@ -122,10 +118,7 @@ final class ReplicaMover: @unchecked Sendable {
 
     /// Goes on with the next.
     private func abandon(_ move: LogMove) {
-        if current === move {
-            current = nil
-            targets[move.partition] = nil
-        }
+        if current === move { current = nil }
         beginNext()
     }
 
@@ -139,12 +132,18 @@ final class ReplicaMover: @unchecked Sendable {
 
 /// The thread that reads what is copied between log directories. Any thread.
 final class ReplicaCopier: Sendable {
-    private let workers = WorkerThreads(limit: 1, name: "dmq-copier")
+    private let workers: WorkerThreads
     private let throttle: DiskThrottle
     private let pause: Pause
     private let isEnding = Locked(false)
 
-    init(timeSource: any TimeSource) {
+    private let submit: @Sendable (@escaping @Sendable () -> Void) -> Bool
+
+    /// - Parameter submit: runs a read in place of the thread, for simulations; false when it will not.
+    init(timeSource: any TimeSource, submit: (@Sendable (@escaping @Sendable () -> Void) -> Bool)? = nil) {
+        let workers = WorkerThreads(limit: 1, name: "dmq-copier")
+        self.workers = workers
+        self.submit = submit ?? { work in (try? workers.submit(work)) ?? false }
         let pause = Pause()
         throttle = DiskThrottle(
             bytesPerSecond: nil, timeSource: timeSource, wait: { pause.wait(nanoseconds: $0) })
@@ -164,7 +163,7 @@ final class ReplicaCopier: Sendable {
     func read(
         _ slice: LogSlice, _ done: @escaping @Sendable (Result<BufferSlice, LogError>) -> Void
     ) -> Bool {
-        let isSent = try? workers.submit { [throttle, isEnding] in
+        submit { [throttle, isEnding] in
             throttle.admit(slice.byteCount, unless: { isEnding.withLock { $0 } })
             do throws(LogError) {
                 done(.success(try LogMove.bytes(of: slice)))
@@ -172,7 +171,6 @@ final class ReplicaCopier: Sendable {
                 done(.failure(error))
             }
         }
-        return isSent ?? false
     }
 
     func stop() {

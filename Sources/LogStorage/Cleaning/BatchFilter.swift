@@ -23,6 +23,8 @@ struct BatchFilter: ~Copyable {
     /// Batches that end below it were deleted.
     private let deletedEndOffset: Offset
     private let now: Timestamp
+    private let mayPurge: Bool
+    private var purgedEndOffset: Offset?
     private let deleteHorizon: Timestamp
     private let decompressor: Decompressor
     private let compressor = Compressor()
@@ -43,6 +45,7 @@ struct BatchFilter: ~Copyable {
         self.decompressor = decompressor
         deletedEndOffset = plan.deletedEndOffset
         now = plan.now
+        mayPurge = plan.mayPurge
         let retention = max(0, plan.configuration.deleteRetentionMilliseconds)
         let (horizon, overflows) = plan.now.rawValue.addingReportingOverflow(retention)
         deleteHorizon = Timestamp(overflows ? Int64.max : horizon)
@@ -90,8 +93,11 @@ struct BatchFilter: ~Copyable {
 
     /// Where the attribute is set, the base timestamp is the horizon.
     private func horizonHasPassed(_ header: RecordBatchHeader) -> Bool {
-        header.attributes.hasDeleteHorizon && header.baseTimestamp <= now
+        mayPurge && header.attributes.hasDeleteHorizon && header.baseTimestamp <= now
     }
+
+    /// The offset after the last tombstone or marker that was purged since the previous call.
+    mutating func takePurgedEndOffset() -> Offset? { purgedEndOffset.take() }
 
     // MARK: Control batches
 
@@ -111,6 +117,7 @@ struct BatchFilter: ~Copyable {
         }
         if header.attributes.hasDeleteHorizon {
             let isDue = horizonHasPassed(header) && !mustStay
+            if isDue { purgedEndOffset = header.nextOffset }
             return Result(
                 outcome: isDue ? .dropped : .kept, keptRecordCount: isDue ? 0 : Int(header.recordCount))
         }
@@ -153,7 +160,11 @@ struct BatchFilter: ~Copyable {
                 if record.offset < endOffset {
                     if let key = record.key {
                         let latest = map.offset(of: hasher.hash(key)) ?? record.offset
-                        isKept = latest <= record.offset && (record.hasValue || !horizonHasPassed)
+                        isKept = latest <= record.offset
+                        if isKept && !record.hasValue && horizonHasPassed {
+                            isKept = false
+                            purgedEndOffset = record.offset + 1
+                        }
                     } else {
                         isKept = false
                         keylessRecordCount += 1

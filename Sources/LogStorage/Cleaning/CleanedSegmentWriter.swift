@@ -64,10 +64,10 @@ struct CleanedSegmentWriter: ~Copyable {
         self.buffer = buffer
     }
 
-    /// What a failed write means: a full disk is nobody's fault and passes, anything else takes the directory
-    /// offline, unless it comes from the directory having been deleted meanwhile.
+    /// What a failed write means: a full disk passes, and files are missing when the log was deleted or moved
+    /// meanwhile. Anything else takes the directory offline, also in a round that was cancelled.
     private static func failure(_ error: IOError, _ plan: CleanerPlan) -> CleaningError {
-        if plan.cancellation.isCancelled { return .cancelled }
+        if error.errno == .noSuchFile && plan.cancellation.isCancelled { return .cancelled }
         if error.errno.meansNoSpace { return .log(.noSpace(path: plan.directory.path)) }
         return .log(plan.directory.writeFailed(error))
     }

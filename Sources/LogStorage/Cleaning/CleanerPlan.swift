@@ -36,6 +36,8 @@ public struct CleanerPlan: Sendable {
     let abortedTransactions: [AbortedTransaction]
     let producers: [ProducerID: ActiveProducer]
     let now: Timestamp
+    /// False: expired tombstones and markers stay for a later round.
+    let mayPurge: Bool
     /// What decides about transactions in the sources lies below it.
     let highWatermark: Offset
     public let cancellation: CleaningCancellation
@@ -87,6 +89,8 @@ public struct CleanedGroup: Sendable {
     let sources: [CleanerSource]
     let byteCount: Int64
     let largestTimestamp: TimestampOffset?
+    /// The offset after the last tombstone or marker that was purged; nil if none was.
+    let purgedEndOffset: Offset?
 }
 
 /// What a round did.

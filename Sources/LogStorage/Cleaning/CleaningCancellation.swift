@@ -7,9 +7,9 @@ public final class CleaningCancellation: Sendable {
     init() {}
 
     /// True when the round's work is of no use any more.
-    public var isCancelled: Bool { flag.load(ordering: .relaxed) }
+    public var isCancelled: Bool { flag.load(ordering: .acquiring) }
 
-    func cancel() { flag.store(true, ordering: .relaxed) }
+    func cancel() { flag.store(true, ordering: .releasing) }
 }
 
 /// What reading and writing of a round goes through: it may be too fast, or of no use any more.

@@ -162,7 +162,8 @@ public final class CleaningRound {
         try writer.finish()
         return CleanedGroup(
             baseOffset: first.baseOffset, nextBaseOffset: last.nextBaseOffset, sources: sources,
-            byteCount: writer.byteCount, largestTimestamp: writer.largestTimestamp)
+            byteCount: writer.byteCount, largestTimestamp: writer.largestTimestamp,
+            purgedEndOffset: filter?.takePurgedEndOffset())
     }
 
     /// - Returns: true when something was left out or rewritten.

@@ -23,6 +23,11 @@ extension LogManager {
         announcedMoves[partition] = (path, directory)
     }
 
+    /// The log directory that an announced move goes to; nil when the move is over, or the log was deleted.
+    public func announcedTarget(of partition: TopicPartition) -> LogDirectory? {
+        announcedMoves[partition]?.directory
+    }
+
     private func withdrawMove(of partition: TopicPartition) {
         guard let (path, directory) = announcedMoves.removeValue(forKey: partition) else { return }
         if directory.failure == nil { store.removeDirectory(path, of: directory) }
@@ -56,6 +61,9 @@ extension LogManager {
             LogOpening(partition: partition, path: path, configuration: settings), in: directory, lane: lane)
         let move = LogMove(of: source, to: target, future: future)
         moves[partition] = move
+        // Compaction could remove a tombstone whose value is in the copy already.
+        source.cancelCleaning()
+        source.copyInProgress = CopyInProgress()
         do {
             try copyMetadata(of: source, to: future)
             try move.begin()
@@ -95,6 +103,7 @@ extension LogManager {
 
     private func removeCopy(of partition: TopicPartition) {
         guard let move = moves.removeValue(forKey: partition) else { return }
+        move.source.copyInProgress = nil
         move.future.abandon()
         if move.target.directory.failure == nil {
             store.removeDirectory(move.future.path, of: move.target.directory)
@@ -138,6 +147,13 @@ extension LogManager {
         checkpoints(of: source)?.remove(source.partition)
         unnamedLeftovers.append((source, id))
         putLeftoversAway()
+    }
+
+    /// A new log must not get the path of a leftover, which is renamed later.
+    func putAwayLeftover(of partition: TopicPartition) throws(LogError) {
+        putLeftoversAway()
+        guard let leftover = unnamedLeftovers.first(where: { $0.log.partition == partition }) else { return }
+        throw .noSpace(path: leftover.log.directory.path)
     }
 
     /// Gives logs that have moved away the names of deleted ones. On a full disk it is tried again later: as

@@ -35,6 +35,7 @@ public final class LogMove: @unchecked Sendable {
     /// What is to be copied next; nil when all that is written is.
     /// - Parameter maximumByteCount: but at least one batch.
     public func nextSlice(maximumByteCount: Int) throws(LogError) -> LogSlice? {
+        try followTruncation()
         if future.logEndOffset < source.logStartOffset {
             // Retention was faster.
             try begin()
@@ -46,6 +47,22 @@ public final class LogMove: @unchecked Sendable {
         ).slice
     }
 
+    /// Whether the source was truncated since `nextSlice`. That slice is worthless then, and reading it may
+    /// have failed.
+    public var isSliceStale: Bool { source.copyInProgress?.truncatedOffset != nil }
+
+    /// Removes from the copy what a truncation has removed from the source.
+    private func followTruncation() throws(LogError) {
+        guard let offset = source.copyInProgress?.truncatedOffset else { return }
+        if offset > future.logStartOffset {
+            try future.truncate(to: offset)
+        } else {
+            try future.truncateFullyAndStart(at: .zero)
+            try begin()
+        }
+        source.copyInProgress?.truncatedOffset = nil
+    }
+
     /// Begins with the first batch of the source.
     func begin() throws(LogError) {
         let first = try source.read(from: source.logStartOffset, maximumByteCount: 1, limit: .logEnd)
@@ -55,9 +72,10 @@ public final class LogMove: @unchecked Sendable {
         }
     }
 
-    /// Takes the bytes of `nextSlice`, queued on return.
+    /// Takes the bytes of `nextSlice`, queued on return, unless the slice is stale.
     public func append(_ batches: BufferSlice) throws(LogError) {
-        _ = try future.appendAsFollower(batches, durably: false)
+        if isSliceStale { return }
+        _ = try future.appendAsFollower(batches, leaderHighWatermark: source.highWatermark, durably: false)
     }
 
     /// Whether what is left is within one slice: the rest may be copied in one go.
@@ -102,6 +120,16 @@ public final class LogMove: @unchecked Sendable {
     }
 }
 
+/// What a log notes for the `LogMove` that copies it.
+struct CopyInProgress {
+    /// The lowest offset that the log was truncated to since the move last looked.
+    var truncatedOffset: Offset?
+
+    mutating func noteTruncation(to offset: Offset) {
+        truncatedOffset = min(truncatedOffset ?? offset, offset)
+    }
+}
+
 extension PartitionLog {
     /// Takes over from a log with the same batches what does not follow from them, or does only as far as
     /// they are still there: producers, epochs without records, where it starts.
@@ -112,5 +140,7 @@ extension PartitionLog {
         producers = source.producers
         leaderEpochs = source.leaderEpochs
         try writeLeaderEpochs()
+        try setPurgedEndOffset(source.purgedEndOffset)
+        purgeCount = source.purgeCount
     }
 }

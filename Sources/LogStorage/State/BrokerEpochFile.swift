@@ -7,20 +7,13 @@ internal import SystemIO
 
 /// The epoch of the broker that uses a log directory.
 public enum BrokerEpochFile {
-    private static let maximumByteCount = 64
-
     /// Nil when there is no file, or none that can be made out: then nothing is known about the last run.
     static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
-        do throws(StateFileError) {
-            return try AtomicFile.read(path, maximumByteCount: maximumByteCount, fileSystem).flatMap(parse)
-        } catch {
-            if case .io = error { throw error }
-            return nil
-        }
+        try NumberFile.read(path, fileSystem)
     }
 
     static func write(_ epoch: Int64, to path: String, _ fileSystem: any FileSystem) throws(StateFileError) {
-        let bytes = Array("\(epoch)\n".utf8)
+        let bytes = NumberFile.encode(epoch)
         do throws(StateFileError) {
             try AtomicFile.replace(path, with: bytes, fileSystem)
         } catch {
@@ -44,7 +37,5 @@ public enum BrokerEpochFile {
     }
 
     /// Nil when it is not the content of such a file.
-    public static func parse(_ bytes: [UInt8]) -> Int64? {
-        bytes.last == UInt8(ascii: "\n") ? decimal(bytes.dropLast()) : nil
-    }
+    public static func parse(_ bytes: [UInt8]) -> Int64? { NumberFile.parse(bytes) }
 }

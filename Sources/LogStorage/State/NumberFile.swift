@@ -1,0 +1,22 @@
+internal import SystemIO
+
+/// A small file of dmq's own that holds a decimal number and a line feed.
+enum NumberFile {
+    private static let maximumByteCount = 64
+
+    /// Nil when the file is missing or malformed.
+    static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
+        do throws(StateFileError) {
+            return try AtomicFile.read(path, maximumByteCount: maximumByteCount, fileSystem).flatMap(parse)
+        } catch {
+            if case .io = error { throw error }
+            return nil
+        }
+    }
+
+    static func parse(_ bytes: [UInt8]) -> Int64? {
+        bytes.last == UInt8(ascii: "\n") ? decimal(bytes.dropLast()) : nil
+    }
+
+    static func encode(_ number: Int64) -> [UInt8] { Array("\(number)\n".utf8) }
+}

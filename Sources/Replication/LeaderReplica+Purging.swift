@@ -1,0 +1,39 @@
+internal import LogStorage
+internal import RecordFormat
+
+// Followers whose logs end below a tombstone or transaction marker that compaction has purged from the
+// leader's log (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
+//
+// | the follower's log | the leader |
+// | --- | --- |
+// | ends at or above `purgedEndOffset` | serves it |
+// | is empty | serves it, and notes `purgeCount` |
+// | was empty in this leadership and broker epoch, and nothing was purged since | serves it |
+// | any other | answers `DivergingEpoch.wholeLog`: the follower drops its log |
+
+extension DivergingEpoch {
+    /// Tells a follower to drop its log and copy it again. No log knows this epoch, so followers of earlier
+    /// releases truncate to the end offset, with the same result.
+    static let wholeLog = DivergingEpoch(epoch: LeaderEpoch(.max), endOffset: .zero)
+}
+
+extension LeaderReplica {
+    /// True while a follower on a live broker catches up: a purge would make it start over.
+    public var defersPurging: Bool {
+        followers.contains { mayJoin($0) && $0.logEndOffset < log.highWatermark }
+    }
+
+    /// What a follower has to remove before it gets records; nil if nothing. Unlike `takeProgress` this
+    /// changes nothing, so it serves the later reads of a fetch that has waited.
+    public func divergence(of progress: FollowerProgress) -> DivergingEpoch? {
+        if let diverging = divergence(from: progress.fetchOffset, lastFetchedEpoch: progress.lastFetchedEpoch)
+        {
+            return diverging
+        }
+        guard progress.fetchOffset < log.purgedEndOffset, !progress.isLogEmpty else { return nil }
+        let follower = followers.first { $0.nodeID == progress.nodeID }
+        let isCopyCurrent =
+            follower?.brokerEpoch == progress.brokerEpoch && follower?.copyPurgeCount == log.purgeCount
+        return isCopyCurrent ? nil : .wholeLog
+    }
+}
