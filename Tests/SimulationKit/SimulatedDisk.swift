@@ -27,6 +27,9 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// Called before each operation, on its thread: lets a test do in between what another thread might.
     public var beforeOperation: ((IOOperation, _ path: String) -> Void)?
 
+    /// `discardCache` leaves lost pages in the cache, as if it had not been called.
+    public var keepsLostPages = false
+
     let lock = RecursiveLock()
     var generator: SeededGenerator
     var root = SimulatedDirectory(number: 0)

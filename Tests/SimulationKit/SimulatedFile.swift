@@ -187,6 +187,7 @@ public final class SimulatedFile: File, @unchecked Sendable {
             .advise, path, process, changes: false, at: position, detail: "discard"
         ) {
             (_) throws(Refusal) -> Bool in
+            if disk.keepsLostPages { return inode.takeUnreportedError() }
             inode.noticeMappedStores()
             inode.evictAbandoned(from: Int(position) / DiskGeometry.pageByteCount) {
                 disk.generator.chance(1, in: 2)

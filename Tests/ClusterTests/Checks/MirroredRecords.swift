@@ -10,6 +10,8 @@ struct MirroredRecords {
     private(set) var all: [UInt64?]
     /// Of a compacted log: the newest record with each key. A record without a value is as good as none.
     private(set) var newest: [[UInt8]: (offset: Int, hasValue: Bool)] = [:]
+    /// The keys of tombstones, by offset.
+    private(set) var tombstones: [Int: [UInt8]] = [:]
 
     init(from start: Offset) { all = Array(repeating: nil, count: Int(start.rawValue)) }
 
@@ -58,6 +60,7 @@ struct MirroredRecords {
             // An aborted record replaces none, and markers have keys of their own.
             if header.attributes.isControl || header.attributes.isTransactional { continue }
             newest[Array(key)] = (offset, record.value != nil)
+            if record.value == nil { tombstones[offset] = Array(key) }
         }
         while all.count < header.nextOffset.rawValue { all.append(nil) }
     }

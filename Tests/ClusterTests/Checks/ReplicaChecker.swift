@@ -11,6 +11,7 @@ import SystemIO
 /// - all logs have the same records below their high watermarks, for ever and without gaps
 /// - a record that was acknowledged with `acks=all` is as durable as promised on every replica that the
 ///   controller may elect, and in the log of every later leader
+/// - a key whose tombstone was committed does not stay in any log
 final class ReplicaChecker {
     /// What the log of a replica holds, as of the last turn of its broker.
     private struct Mirror {
@@ -45,6 +46,8 @@ final class ReplicaChecker {
     private(set) var committed: [[UInt64?]]
     private(set) var acknowledged: [[Acknowledgement]]
     private var newAcknowledgements: [Acknowledgement] = []
+    /// The offset of the last committed tombstone of each key, by partition.
+    private var deletions: [[[UInt8]: Int]]
     private var newLeaders: Set<Int> = []
     private(set) var failure: String?
 
@@ -52,6 +55,7 @@ final class ReplicaChecker {
         self.cluster = cluster
         partitions = cluster.checkedPartitions
         committed = Array(repeating: [], count: partitions.count)
+        deletions = Array(repeating: [:], count: partitions.count)
         wiped = Array(repeating: [], count: partitions.count)
         acknowledged = Array(repeating: [], count: partitions.count)
     }
@@ -181,6 +185,11 @@ final class ReplicaChecker {
             mirror.syncedEnd = log.syncedEndOffset.rawValue
             return
         }
+        if log.startTarget != nil {
+            // The log was dropped, and a full disk has no room for its new segment yet.
+            mirror = Mirror()
+            return
+        }
         let highWatermark = log.highWatermark.rawValue
         if highWatermark > log.logEndOffset.rawValue {
             fail("b\(broker.id), partition \(index): high watermark \(highWatermark) of \(log.logEndOffset)")
@@ -214,6 +223,9 @@ final class ReplicaChecker {
         mirror.comparedEnd = max(mirror.comparedEnd, mirror.start)
         while mirror.comparedEnd < highWatermark {
             compare(mirror.records[Int(mirror.comparedEnd)], at: Int(mirror.comparedEnd), index, broker)
+            if let key = mirror.content.tombstones[Int(mirror.comparedEnd)] {
+                deletions[index][key] = max(deletions[index][key] ?? 0, Int(mirror.comparedEnd))
+            }
             mirror.comparedEnd += 1
         }
     }
@@ -302,6 +314,12 @@ final class ReplicaChecker {
                     if let problem = try found.read(log, nil) { fail("b\(broker.id): \(problem)") }
                 } catch {
                     fail("b\(broker.id): \(partition): \(error)")
+                }
+                let undeleted = found.newest.filter {
+                    $0.value.hasValue && $0.value.offset < deletions[index][$0.key] ?? 0
+                }
+                if let offset = undeleted.values.map(\.offset).min() {
+                    fail("b\(broker.id): \(partition) keeps record \(offset), whose key was deleted")
                 }
                 for last in newest.values
                 where last.hasValue && found.all.indices.contains(last.offset)

@@ -14,6 +14,8 @@ import SystemIO
 final class ClusterSimulation {
     let seed: UInt64
     let bug: PlantedBug?
+    /// Changes a node after each of its turns, to plant a bug that is not in messages.
+    var plantInNode: (SimulatedNode) -> Void = { _ in }
     var random: SeededGenerator
     let clock = SimulatedClock()
     let trace: SimulationTrace
@@ -66,7 +68,8 @@ final class ClusterSimulation {
     func settings(of id: Int32) -> [(key: String, value: String)] {
         let voters = servers.prefix(3).map { "\($0.id)@\($0.address)" }.joined(separator: ",")
         // Only sealed segments are compacted.
-        let compaction = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
+        var compaction = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
+        if planner.faults.contains(.deleteKeys) { compaction["log.cleaner.delete.retention.ms"] = "20" }
         let settings = [
             "node.id": "\(id)", "listeners": "PLAINTEXT://\(servers[Int(id) - 1].address)",
             "process.roles": id > 3 ? "broker" : "broker,controller", "controller.quorum.voters": voters,
@@ -152,6 +155,7 @@ final class ClusterSimulation {
             try TransactionalProducer(104, self, version: 2),
             try GroupMember(105, self), try GroupMember(106, self),
         ]
+        clients += try planner.makeKeyWriters()
         for client in clients { client.process.run { client.start() } }
         schedule(after: 1000 * Self.millisecond) { [self] in planner.begin() }
     }
@@ -215,6 +219,9 @@ final class ClusterSimulation {
 
     func start(_ server: SimulatedServer) {
         if server.node != nil { return }
+        if !isCalm, clock.monotonicNanoseconds() < server.awayUntil {
+            return schedule(at: server.awayUntil) { [self] in start(server) }
+        }
         // The power may have gone while the last process started or ended.
         if server.disk.hasLostPower {
             trace.note("b\(server.id) had no power: \(server.disk.crash(&random))")
@@ -232,9 +239,8 @@ final class ClusterSimulation {
 
     private func end(_ node: SimulatedNode, of server: SimulatedServer, losesPower: Bool) {
         server.node = nil
-        // After a failed sync the page cache shows records that the disk may not have, and no later sync
-        // carries: the server is started anew, not only the process.
-        let losesPower = losesPower || node.hasFailedDirectory
+        // A file system that has failed to sync a directory has to be mounted again.
+        let losesPower = losesPower || server.disk.hasLostNames
         node.end()
         server.hasPower = !losesPower
         if losesPower {
@@ -285,11 +291,13 @@ final class ClusterSimulation {
         schedule(after: 0) { [self] in crash(server, losesPower: true) { server.disk.liftFaults() } }
     }
 
-    /// A node cannot go on without a log directory that has failed: it ends, the server is started anew, and
-    /// the disk works again.
+    /// A node cannot go on without a log directory that has failed: it ends, the process or the whole server
+    /// is started anew, and the disk works again.
     func noteGivenUp(_ server: SimulatedServer) {
         trace.note("b\(server.id) gives up")
-        schedule(after: 0) { [self] in crash(server, losesPower: true) { server.mendDisk() } }
+        schedule(after: 0) { [self] in
+            crash(server, losesPower: random.chance(1, in: 2)) { server.mendDisk() }
+        }
     }
 
     func noteStartFailure(of server: SimulatedServer, _ reason: String) {
@@ -314,8 +322,10 @@ final class ClusterSimulation {
             metadata = host.image
             notePartitions()
         }
+        if let problem = node.checkDirectories() { fail(problem) }
         guard node.isServing, !node.process.hasLostPower() else { return }
         plantClaims(node)
+        plantInNode(node)
         checker.look(at: node)
         if let problem = checker.failure { fail(problem) }
     }
@@ -367,6 +377,7 @@ extension ClusterSimulation: CheckedCluster {
     var checkedPartitions: [TopicPartition] {
         (0..<Int32(Self.partitionCount)).map { TopicPartition(topic: Self.topic, partition: $0) }
             + ["__consumer_offsets", "__transaction_state"].map { TopicPartition(topic: $0, partition: 0) }
+            + [KeyWriter.Topic.state.partition]
     }
 
     func decision(about index: Int) -> CheckedPartition? {
@@ -383,15 +394,14 @@ extension ClusterSimulation: CheckedCluster {
     /// Whether a replica lies on the disk that its broker has now. One that does not may not lead, though it
     /// can be added to the in-sync replicas by a request that was sent before the disk was replaced.
     private func hasDisk(_ id: Int32, _ partition: PartitionImage) -> Bool {
-        guard let told = partition.directory(of: id), !told.isReserved,
-            let actual = servers[Int(id) - 1].directoryID
-        else { return true }
-        return told == actual
+        let actual = servers[Int(id) - 1].directoryIDs
+        guard let told = partition.directory(of: id), !told.isReserved, !actual.isEmpty else { return true }
+        return actual.contains(told)
     }
 
     func identity(of batch: RecordBatchHeader) -> UInt64 { UInt64(batch.crc) }
 
-    func isCompacted(_ partition: TopicPartition) -> Bool { partition.topic.hasPrefix("__") }
+    func isCompacted(_ partition: TopicPartition) -> Bool { partition.topic != Self.topic }
 
     func isDamaged(_ id: Int32) -> Bool { servers.first { $0.id == id }?.isDamaged ?? false }
 }

@@ -33,10 +33,12 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     /// Lanes that have the node's metadata.
     private var begunLaneCount = 0
     private(set) var isServing = false
+    private var awaitsRestart = false
 
     /// Nil when the node has stopped.
     var host: ControllerHost? { controller.host }
-    var directoryID: DirectoryID? { store.directories.first?.properties.directoryID }
+    var directoryID: DirectoryID? { directoryIDs.first }
+    var directoryIDs: [DirectoryID] { store.directories.compactMap(\.properties.directoryID) }
 
     /// Opens the log directory.
     init(_ server: SimulatedServer, _ simulation: ClusterSimulation) throws {
@@ -48,16 +50,18 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             component: "broker", minimumLevel: .info, sink: NodeLogSink(server.id, simulation.trace))
         let values = try SettingValues.starting(file: nil, commandLine: simulation.settings(of: server.id))
             .values
-        let configuration = try BrokerConfiguration(values, directoryPaths: ["/data"], coreCount: 1)
+        let paths = simulation.planner.directoryPaths
+        let configuration = try BrokerConfiguration(values, directoryPaths: paths, coreCount: 1)
         let fileSystem = server.disk.mount()
         store = try LogStore(
             configuration.logStore, fileSystem: fileSystem, timeSource: clock, logger: logger,
             newID: DirectoryFormat.newID)
+        // The operator mends a disk that fails at the start.
+        if store.directories.count < paths.count { throw LogStoreError.allOffline(reason: "one is left out") }
         process = try LaneProcess(
             server.id, server.address, simulation, clock: clock, laneCount: server.laneCount)
         workers.finish()
-        let copier = ReplicaCopier(timeSource: clock)
-        copier.stop()
+        let copier = Self.copier(process, clock: clock)
 
         lanes = BrokerLanes(process.lanes)
         cleaning = SimulatedCleaning(
@@ -84,10 +88,23 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         }
         self.queues = queues
         cleaning.hasOutcome = { [unowned lanes] index in lanes.all[index].perform { $0.core.compact() } }
+        server.disk.beforeOperation = { [weak cleaning] operation, _ in
+            if operation == .syncDirectory { cleaning?.interruptLane() }
+        }
         listen(configuration, server.address)
         process.nextCompletion = { queues.compactMap(\.nextCompletionNanoseconds).min() }
         process.hasLostPower = { [disk = server.disk] in disk.hasLostPower }
         process.turnEnded = { [unowned self] in simulation.look(at: self) }
+    }
+
+    /// Its reads are events of the simulation.
+    private static func copier(_ process: LaneProcess, clock: any TimeSource) -> ReplicaCopier {
+        nonisolated(unsafe) weak let process = process
+        return ReplicaCopier(timeSource: clock) { work in
+            guard let simulation = process?.simulation else { return false }
+            simulation.schedule(after: simulation.random.next() % 100_000_000) { process?.run(work) }
+            return true
+        }
     }
 
     private func listen(_ configuration: BrokerConfiguration, _ address: SocketAddress) {
@@ -113,6 +130,40 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     }
 
     func setPace(_ pace: SimulatedAppendQueue.Pace) { for queue in queues { queue.pace = pace } }
+
+    // MARK: Log directories
+
+    func move(_ partition: TopicPartition, to path: String) {
+        process.run { [lanes] in lanes.owner(of: partition).perform { _ = $0.mover.move(partition, to: path) }
+        }
+    }
+
+    /// Has the operator restart a node that goes on without its second directory.
+    /// - Returns: what is wrong: a directory has failed with an error that no fault of the disk causes.
+    func checkDirectories() -> String? {
+        guard let failure = store.directories.lazy.compactMap(\.directory.failure).first else { return nil }
+        guard failure.errno == .inputOutput || failure.errno == .noSpace else {
+            return "b\(id) has failed a healthy disk: \(failure)"
+        }
+        if store.directories.count > 1, !awaitsRestart {
+            awaitsRestart = true
+            simulation.schedule(after: simulation.random.next() % 1_000_000_000) { [weak self] in
+                if let self, server.node === self { simulation.noteGivenUp(server) }
+            }
+        }
+        return nil
+    }
+
+    /// Recovery counts all records of a log as synced, so none may be in the page cache only.
+    private func checkRecovered(_ paths: [String]) {
+        guard !server.isDamaged, !hasFailedDirectory, !server.disk.hasLostPower else { return }
+        for file in server.disk.allPaths
+        where file.hasSuffix(".log") && paths.contains(LogLayout.parent(of: file)) {
+            if server.disk.showsLostBytes(file) {
+                simulation.fail("b\(id) has recovered \(file) from the page cache")
+            }
+        }
+    }
 
     // MARK: CheckedBroker
 
@@ -182,6 +233,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         let recovered = store.recoverLogs(
             choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID,
             run: { jobs in for job in jobs { job() } })
+        checkRecovered(recovered.map(\.opening.path) + lanes.first.core.logs.all.map(\.path))
         let owners = Dictionary(grouping: recovered) { lanes.placement.lane(of: $0.opening.partition) }
         for lane in lanes.all {
             lane.core.lane.perform { [self] in
@@ -207,6 +259,12 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         }
         host?.membership.serve()
         isServing = true
+        if simulation.planner.hasBusyCleaner { cleaning.wakeLanesOften() }
+        for interrupted in store.interruptedMoves {
+            lanes.owner(of: interrupted.partition).perform {
+                _ = $0.mover.move(interrupted.partition, to: interrupted.targetPath)
+            }
+        }
     }
 
     private var gaveUp: @Sendable () -> Void {

@@ -14,9 +14,11 @@ final class SimulatedServer {
     var pace: SimulatedAppendQueue.Pace { didSet { node?.setPace(pace) } }
     private let usualPace: SimulatedAppendQueue.Pace
     /// Nil while nothing runs on it.
-    var node: SimulatedNode? { didSet { directoryID = node?.directoryID ?? directoryID } }
+    var node: SimulatedNode? { didSet { directoryIDs = node?.directoryIDs ?? directoryIDs } }
     /// Of the disk that the last process has found.
-    private(set) var directoryID: DirectoryID?
+    private(set) var directoryIDs: [DirectoryID] = []
+    /// No process is started before this time, unless the faults are over.
+    var awayUntil: UInt64 = 0
     /// While it is off, not even connections are refused.
     var hasPower = true
     /// Its disk has lost or changed synced bytes, and is to be replaced.

@@ -35,6 +35,9 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case moveReplica = "replicas are moved"
     case changeVoters = "controllers leave the quorum and come back"
     case deleteRecords = "records are deleted"
+    case deleteKeys = "keys are deleted while a node is away for longer than tombstones are kept"
+    case deleteTopic = "a topic is deleted and created again while it is compacted"
+    case moveLog = "logs move between log directories"
 
     var testDescription: String { rawValue }
 }

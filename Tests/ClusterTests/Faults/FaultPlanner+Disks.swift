@@ -15,6 +15,7 @@ extension FaultPlanner {
             server.disk.setCapacity(server.disk.usedByteCount + Int64(simulation.random.next() % (64 << 10)))
         default:
             if hasBadDisk { return }
+            if fault == .failSync, simulation.random.chance(1, in: 4) { return failWriteBack(of: server) }
             let operations: Set<IOOperation> =
                 fault == .failSync
                 ? [.sync, .syncDirectory] : [.write, .allocate, .truncate, .rename, .remove]
@@ -28,6 +29,15 @@ extension FaultPlanner {
             return server.disk.install(plan)
         }
         simulation.schedule(after: draw(milliseconds: 1500)) { server.mendDisk() }
+    }
+
+    /// The process dies before a sync has told it that the kernel has lost records and index entries.
+    private func failWriteBack(of server: SimulatedServer) {
+        simulation.crash(server, losesPower: false) {
+            for path in server.disk.allPaths where path.hasSuffix(".log") || path.hasSuffix("index") {
+                server.disk.failWriteBack(of: path)
+            }
+        }
     }
 
     // MARK: What does not

@@ -7,6 +7,8 @@ final class FaultPlanner {
     let faults: [ClusterFault]
     /// Whether partitions must not depend on a single disk.
     let needsEligibleLeaders: Bool
+    /// The log directories of each node.
+    let directoryPaths: [String]
     /// Between two faults, on average.
     private let intervalMilliseconds: UInt64
 
@@ -20,6 +22,9 @@ final class FaultPlanner {
         let drawn = ClusterFault.allCases.filter { _ in hasAll || simulation.random.chance(1, in: 2) }
         let chosen = faults ?? drawn
         self.faults = chosen
+        // Most seeds keep the default of one directory.
+        let hasTwo = chosen.contains(.moveLog) && (faults != nil || simulation.seed % 3 == 0)
+        directoryPaths = hasTwo ? ["/data", "/more"] : ["/data"]
         needsEligibleLeaders =
             chosen.contains { [.wipe, .loseWrite, .flipBits].contains($0) }
             || simulation.random.chance(1, in: 2)
@@ -70,6 +75,9 @@ final class FaultPlanner {
         case .moveReplica: simulation.clusterOperator?.moveReplica()
         case .changeVoters: simulation.clusterOperator?.removeVoter()
         case .deleteRecords: simulation.clusterOperator?.deleteRecords()
+        case .deleteKeys: keepAway(server)
+        case .deleteTopic: deleteScratchTopic()
+        case .moveLog: moveLog(of: server)
         }
     }
 
