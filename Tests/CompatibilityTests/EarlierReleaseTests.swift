@@ -1,24 +1,58 @@
 import Foundation
 import Testing
 
-/// Compares this build with releases: the data that they stored, and the commands, options, settings, REST
-/// fields and metrics that programs may use. `Released` has a folder for each release, named by its commit.
+/// Compares this build with releases: the data and backups that they stored, and the commands, options,
+/// settings, REST fields, metrics and Swift declarations that programs may use. `Released` has a folder for
+/// each release, named by its commit.
 @Suite("Compatibility with releases", .serialized)
 struct EarlierReleaseTests {
     private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("Released")
     static let releases = ((try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? []).sorted()
+    /// The first release had no replication, no backups and no public client.
+    static let laterReleases = releases.filter { $0 != "ff5658d" }
+
+    private static let clientInterface = folder.appendingPathComponent(
+        "../../../Sources/DMQClient/PublicInterface.txt"
+    ).standardized
 
     /// The stored records and offsets are older than the default retention times.
     private static let settings = ["log.retention.ms": "-1", "offsets.retention.minutes": "1000000"]
 
     private let stored = ClientScript(name: "stored_data.py")
+    private let storedCluster = ClientScript(name: "stored_cluster.py")
     private let interfaces = ClientScript(name: "interfaces.py")
     private let programs = RunningBroker.program.deletingLastPathComponent().path
 
     @Test("data of a release opens completely", arguments: releases, ["clean", "killed"])
     func data(release: String, end: String) throws {
         try expectComplete(Self.folder.appendingPathComponent(release), end)
+    }
+
+    @Test(
+        "the killed cluster of a release opens completely, and its backup is restored and continued",
+        arguments: laterReleases)
+    func cluster(release: String) throws {
+        try runCluster("compare", Self.folder.appendingPathComponent(release))
+    }
+
+    /// `tools/client-interface` makes sure that `PublicInterface.txt` lists what the module declares.
+    @Test("public declarations of a release's client exist", arguments: laterReleases)
+    func declarations(release: String) throws {
+        func lines(_ file: URL) throws -> Set<Substring> {
+            Set(try String(contentsOf: file, encoding: .utf8).split(separator: "\n"))
+        }
+        let released = try lines(Self.folder.appendingPathComponent("\(release)/client-interface.txt"))
+        let current = try lines(Self.clientInterface)
+        #expect(!released.isEmpty)
+        #expect(released.subtracting(current).sorted() == [])
+        // A further case breaks every exhaustive switch over the enum.
+        let newCases = current.subtracting(released).filter { line in
+            guard let end = line.firstRange(of: ": case ")?.lowerBound else { return false }
+            let type = line[..<end].split(separator: ".").dropLast().joined(separator: ".")
+            return released.contains { $0.hasPrefix("\(type): enum ") }
+        }
+        #expect(newCases.sorted() == [])
     }
 
     @Test("commands, options, settings, REST fields and metrics of a release exist", arguments: releases)
@@ -88,7 +122,11 @@ struct EarlierReleaseTests {
             let broker = try RunningBroker()
             try run(interfaces, "read", programs, broker.bootstrap, file("interfaces.json"))
             #expect(broker.stop() == 0)
+            try runCluster("record", release)
+            try FileManager.default.copyItem(
+                atPath: Self.clientInterface.path, toPath: file("client-interface.txt"))
             for end in ["clean", "killed"] { try expectComplete(release, end) }
+            try runCluster("compare", release)
             if let name = ProcessInfo.processInfo.environment["DMQ_RECORD_RELEASE"] {
                 try FileManager.default.copyItem(at: release, to: Self.folder.appendingPathComponent(name))
             }
@@ -98,6 +136,12 @@ struct EarlierReleaseTests {
     private func run(_ script: ClientScript, _ arguments: String...) throws {
         let (status, output) = try script.run(arguments)
         try #require(status == 0, "\(output)")
+    }
+
+    private func runCluster(_ command: String, _ release: URL) throws {
+        try withTemporaryFolder {
+            try run(storedCluster, command, RunningBroker.program.path, $0.path, release.path)
+        }
     }
 
     /// Starts a broker on a copy of stored data.

@@ -216,10 +216,10 @@ def compare(bootstrap, path):
     sys.exit("\n".join(faults) or None)
 
 
-def pack(directory, archive):
+def pack(directory, archive, name="data"):
     compressor = zstandard.ZstdCompressor(level=19)
     with zstandard.open(archive, "wb", cctx=compressor) as file, tarfile.open(fileobj=file, mode="w|") as tar:
-        tar.add(directory, "data")
+        tar.add(directory, name)
 
 
 def unpack(archive, directory):
