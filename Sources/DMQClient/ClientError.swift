@@ -23,8 +23,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     case offline(broker: Int32)
     /// A record was not acknowledged in time. With `mayBeWritten` it may be in the log.
     case deliveryTimedOut(TopicPartition, milliseconds: Int64, mayBeWritten: Bool, lastError: String?)
-    /// The response to a record was lost, and the broker has forgotten the producer. The record may be in the
-    /// log, so that sending it again could duplicate it.
+    /// A record was not acknowledged, but may be in the log, so that sending it again could duplicate it.
     case uncertain(TopicPartition, lastError: String?)
     /// A record is larger than a request may be.
     case recordTooLarge(topic: String, byteCount: Int, limit: Int)
@@ -32,7 +31,8 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     case compression(TopicPartition, CompressionError)
     /// The batch at an offset is damaged.
     case corrupt(TopicPartition, Offset, RecordBatchError)
-    /// The offset is not in the log, and the consumer has no `resetPosition`.
+    /// The offset is not in the log, or a new leader lacks records before it that the consumer has read. Only
+    /// for consumers without a `resetPosition`.
     case positionOutOfRange(TopicPartition, Offset)
     /// The member does not have its partitions any more, so that offsets cannot be committed. The records
     /// since the last commit are read again by another member.
@@ -41,7 +41,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     case memberReplaced(group: String, instanceID: String)
     /// The transaction was aborted. It can be repeated as a whole.
     case transactionAborted(transactionalID: String, reason: String)
-    /// The coordinator did not respond to the commit: the transaction may be committed or aborted.
+    /// The coordinator's response to the commit is missing: the transaction may be committed or aborted.
     case transactionUncertain(transactionalID: String, lastError: String)
     /// Another producer has taken the transactional ID over, or the coordinator has ended a transaction that
     /// took too long. This producer cannot continue.
@@ -155,7 +155,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
             "records to \(partition) were not acknowledged within \(milliseconds) ms"
                 + (last.map { " (last: \($0))" } ?? "") + (mayBeWritten ? ", but may have been written" : "")
         case .uncertain(let partition, let last):
-            "records to \(partition) may or may not have been written: the broker has forgotten the producer"
+            "records to \(partition) were not acknowledged, but may have been written"
                 + (last.map { " (last: \($0))" } ?? "")
         case .recordTooLarge(let topic, let byteCount, let limit):
             "a record of \(byteCount) bytes for \(topic) is larger than a request may be (\(limit) bytes)"

@@ -6,7 +6,7 @@ internal import Transport
 /// SASL over Kafka's protocol (KIP-152): SaslHandshake names the mechanism, SaslAuthenticate carries its
 /// tokens until both sides are satisfied. The same requests renew a session before it ends (KIP-368).
 extension NodeLink {
-    /// A session is renewed when this share of it has passed, so that the requests before have been answered.
+    /// A session is renewed when this share of it has passed, so that requests on their way arrive within it.
     private static let renewalPercentage: Int64 = 85
 
     private var isAuthenticating: Bool { state == .opening || isRenewingSession }
@@ -66,8 +66,16 @@ extension NodeLink {
         lane.schedule(afterMilliseconds: share) { [weak self] in
             guard let self, self.attempt == attempt, isReady else { return }
             isRenewingSession = true
-            authenticate(login)
+            renewSessionIfAnswered()
         }
+    }
+
+    /// Begins the renewal once no request is in flight. Responses come in order, so behind a JoinGroup that
+    /// waits for minutes the handshake would time out and end the connection. Brokers accept a handshake also
+    /// after the session's end.
+    func renewSessionIfAnswered() {
+        isRenewalWaiting = isRenewingSession && !inFlight.isEmpty
+        if isRenewingSession, !isRenewalWaiting, let login = configuration.login { authenticate(login) }
     }
 
     private func refuse(_ login: SaslLogin, _ reason: String) {

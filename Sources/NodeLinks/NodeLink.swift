@@ -32,7 +32,7 @@ public final class NodeLink: RPCChannelDelegate {
     /// What all connection attempts since the name was resolved have in common; nil before the first failure.
     private var connectFailure: ConnectFailure?
     private var waiting = Backlog<Exchange>()
-    private var inFlight: [Exchange] = []
+    private(set) var inFlight: [Exchange] = []
     private var nextCorrelationID: Int32 = 0
     private var versions: [Int16: ClosedRange<Int16>] = [:]
     private var writer = MessageWriter(capacity: 4096)
@@ -44,6 +44,8 @@ public final class NodeLink: RPCChannelDelegate {
     private(set) var attempt = 0
     /// The session ends soon, and authenticating again has begun (KIP-368). Requests wait for that.
     var isRenewingSession = false
+    /// The renewal has not sent anything yet, because responses are outstanding.
+    var isRenewalWaiting = false
     /// The last login was refused, and the log says so.
     private var hasLoggedRefusal = false
     /// Called when the connection is lost, and when an attempt fails.
@@ -324,6 +326,7 @@ public final class NodeLink: RPCChannelDelegate {
         else { return drop("a response to an unknown request came") }
         let exchange = inFlight.remove(at: index)
         finish(exchange) { $0.succeed(frame, from: self.name) }
+        if isRenewalWaiting { renewSessionIfAnswered() }
     }
 
     /// The connection was closed, or could not be established.

@@ -9,7 +9,8 @@ import SystemIO
 ///
 /// Requests never wait for the topic. Lines are held in memory until it is known, then in the buffer of the
 /// producer. When that is full, or the topic cannot be written for as long as the producer tries, they are
-/// dropped and counted. The usual log has all lines.
+/// dropped and counted. That includes lines that may have been written: only the idempotent producer sends a
+/// line again. The usual log has all lines.
 final class AuditTopic: AuditSink {
     private struct State {
         /// Set when the node serves clients.

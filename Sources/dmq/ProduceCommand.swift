@@ -54,7 +54,10 @@ enum ProduceCommand {
                 summary: "replicas that acknowledge a record: none, the leader, all in-sync replicas"),
             CommandOption("batch", .byteCount, default: "64KiB", summary: "how large a batch may get"),
             CommandOption("linger", .duration, default: "5ms", summary: "how long a batch may wait for more"),
-            CommandOption("no-idempotence", .flag, summary: "retries may write records twice"),
+            CommandOption(
+                "no-idempotence", .flag,
+                summary: "no sequence numbers: records that may have been written are not sent again"),
+            CommandOption("allow-duplicates", .flag, summary: "without idempotence, send such records again"),
             CommandOption("print", .flag, summary: "print the partition and offset of every record"),
             CommandOption("no-progress", .flag, summary: "show no progress on the terminal"),
         ], arguments: CommandArguments("TOPIC", count: 1...1, "the topic"),
@@ -141,6 +144,7 @@ struct ProduceOptions {
             configuration.deliveryMilliseconds, timeout, configuration.lingerMilliseconds)
         configuration.topicMilliseconds = timeout
         if command.flag("no-idempotence") { configuration.isIdempotent = false }
+        configuration.allowsDuplicates = command.flag("allow-duplicates")
         configuration.requestByteCount = max(64 << 20, configuration.batchByteCount)
         configuration.bufferByteCount = max(64 << 20, 2 * configuration.batchByteCount)
         return configuration

@@ -153,7 +153,7 @@ final class DeliveryReport: Sendable {
         state.withLock { state in
             switch result {
             case .success(let metadata): state.delivered.append(metadata)
-            case .failure(let error): if state.firstError == nil { state.firstError = error }
+            case .failure(let error): state.firstError = error.reported(after: state.firstError)
             }
         }
     }

@@ -9,6 +9,8 @@ struct FakeAnswers {
     let frame: RequestFrame
     let slice: BufferSlice
     var refusal: ErrorCode?
+    /// The code for records that are appended all the same.
+    var lateRefusal: ErrorCode?
     /// Whether the broker leads the partitions.
     var leads = true
     /// Whether it was a fetch, and there is nothing to read.
@@ -40,6 +42,11 @@ struct FakeAnswers {
         case .produce: return try produce(decode(ProduceRequest.self))
         case .fetch: return try fetch(decode(FetchRequest.self))
         case .listOffsets: return try offsets(decode(ListOffsetsRequest.self))
+        case .offsetForLeaderEpoch: return try epochEnds(decode(OffsetForLeaderEpochRequest.self))
+        case .saslHandshake: return try encode(SaslHandshakeResponse(mechanisms: ["PLAIN"]))
+        case .saslAuthenticate:
+            let milliseconds = broker.state.withLock(\.sessionMilliseconds)
+            return try encode(SaslAuthenticateResponse(sessionLifetimeMilliseconds: milliseconds))
         default:
             return try FakeGroupAnswers(self).answer(api) ?? FakeClusterAnswers(self).answer(api)
                 ?? FakeAdminAnswers(self).answer(api)
@@ -130,7 +137,7 @@ struct FakeAnswers {
                         batch, &state.topics[name]![Int(data.index)], &counts)
                     state.outOfOrder += counts.outOfOrder
                     state.duplicates += counts.duplicates
-                    return result
+                    return lateRefusal.map { ($0, -1) } ?? result
                 }
                 var answer = ProduceResponse.PartitionProduceResponse(
                     index: data.index, errorCode: code, baseOffset: Offset(offset),
@@ -171,6 +178,29 @@ struct FakeAnswers {
             }
         }
         return try encode(ListOffsetsResponse(topics: topics))
+    }
+
+    private func epochEnds(_ request: OffsetForLeaderEpochRequest) throws -> [UInt8] {
+        let (logs, current) = broker.state.withLock { ($0.topics, LeaderEpoch($0.leaderEpoch)) }
+        var response = OffsetForLeaderEpochResponse()
+        for topic in request.topics {
+            var ends: [OffsetForLeaderEpochResponse.EpochEndOffset] = []
+            for asked in topic.partitions {
+                let log = logs[topic.topic]?[Int(asked.partition)] ?? FakeBroker.Log()
+                let headers = try log.batches.map { try RecordBatchHeader(parsing: $0.span.bytes) }
+                let later = headers.first { $0.partitionLeaderEpoch > asked.leaderEpoch }
+                var end = OffsetForLeaderEpochResponse.EpochEndOffset(partition: asked.partition)
+                if asked.currentLeaderEpoch < current {
+                    end.errorCode = .fencedLeaderEpoch
+                } else if asked.leaderEpoch <= current {
+                    end.leaderEpoch = asked.leaderEpoch
+                    end.endOffset = later?.baseOffset ?? Offset(log.nextOffset)
+                }
+                ends.append(end)
+            }
+            response.topics.append(.init(topic: topic.topic, partitions: ends))
+        }
+        return try encode(response)
     }
 
     private static func find(_ timestamp: Int64, _ log: FakeBroker.Log) -> (Int64, Int64) {
@@ -215,8 +245,9 @@ struct FakeAnswers {
             for topic in request.topics {
                 let name = version >= 13 ? state.ids.first { $0.value == topic.topicID }?.key : topic.topic
                 for partition in topic.partitions {
-                    wanted[TopicPartition(topic: name ?? "", partition: partition.partition)] =
-                        partition.fetchOffset.rawValue
+                    let place = TopicPartition(topic: name ?? "", partition: partition.partition)
+                    wanted[place] = partition.fetchOffset.rawValue
+                    state.fetchEpochs[place] = partition.currentLeaderEpoch
                 }
             }
             for topic in request.forgottenTopicsData {
@@ -272,12 +303,13 @@ struct FakeAnswers {
             let found = log.batches.first { batch in
                 ((try? RecordBatchHeader(parsing: batch.span.bytes))?.nextOffset.rawValue ?? 0) > offset
             }
-            if !leads {
+            if !leads || state.fetchEpochs[place].map({ $0 != .none && $0 < log.epoch }) == true {
                 return FetchResponse.FetchableTopicResponse(
                     topic: place.topic, topicID: state.ids[place.topic] ?? .none,
                     partitions: [
                         FetchResponse.PartitionData(
-                            partitionIndex: place.partition, errorCode: .notLeaderOrFollower,
+                            partitionIndex: place.partition,
+                            errorCode: leads ? .fencedLeaderEpoch : .notLeaderOrFollower,
                             highWatermark: Offset(-1), lastStableOffset: Offset(-1),
                             logStartOffset: Offset(-1), records: .inline([]))
                     ])
@@ -332,6 +364,9 @@ enum MessageVersions {
         case .alterClientQuotas: AlterClientQuotasRequest.versions
         case .alterReplicaLogDirs: AlterReplicaLogDirsRequest.versions
         case .alterConfigs: AlterConfigsRequest.versions
+        case .offsetForLeaderEpoch: OffsetForLeaderEpochRequest.versions
+        case .saslHandshake: SaslHandshakeRequest.versions
+        case .saslAuthenticate: SaslAuthenticateRequest.versions
         default: 0...0
         }
     }

@@ -13,6 +13,12 @@ enum Fault: Sendable {
     case disconnectAfterwards
     /// Nothing was done; every partition or thing in the answer has this code.
     case refuse(ErrorCode)
+    /// The records were appended, and every partition in the answer has this code.
+    case refuseAfterwards(ErrorCode)
+    /// It is answered after this time.
+    case delay(milliseconds: Int64)
+    /// It is answered when the test calls `release`.
+    case hold
     /// It is never answered.
     case silence
 }
@@ -30,6 +36,8 @@ final class FakeBroker: @unchecked Sendable {
     struct Log {
         var batches: [[UInt8]] = []
         var nextOffset: Int64 = 0
+        /// The leader epoch of new batches.
+        var epoch = LeaderEpoch(0)
         var producers: [Int64: ProducerState] = [:]
     }
 
@@ -46,6 +54,8 @@ final class FakeBroker: @unchecked Sendable {
         var sessions: [Int32: Int32] = [:]
         var nextSession: Int32 = 1
         var sessionPartitions: [Int32: [TopicPartition: Int64]] = [:]
+        /// The leader epoch with which each partition was last fetched.
+        var fetchEpochs: [TopicPartition: LeaderEpoch] = [:]
         var maximumVersions: [APIKey: Int16] = [:]
         /// Ports of the brokers, by ID.
         var brokers: [Int32: UInt16] = [:]
@@ -69,6 +79,11 @@ final class FakeBroker: @unchecked Sendable {
         var closestReplica: Int32?
         /// What the metadata says of the leader; nil for the truth.
         var staleLeader: (leader: Int32, epoch: Int32)?
+        /// How long a SASL session lasts; 0: without an end.
+        var sessionMilliseconds: Int64 = 0
+        /// SASL handshakes that came while an earlier request of their connection had no response.
+        var pipelinedHandshakes = 0
+        var isHolding = true
     }
 
     /// Brokers of one cluster share it.
@@ -92,6 +107,7 @@ final class FakeBroker: @unchecked Sendable {
         .alterPartitionReassignments,
         .listPartitionReassignments, .unregisterBroker, .updateFeatures, .addRaftVoter, .removeRaftVoter,
         .describeQuorum, .describeClientQuotas, .alterClientQuotas, .alterReplicaLogDirs, .alterConfigs,
+        .offsetForLeaderEpoch, .addPartitionsToTxn, .endTxn, .saslHandshake, .saslAuthenticate,
     ]
 
     /// - Parameter cluster: a broker of whose cluster this one is.
@@ -138,6 +154,23 @@ final class FakeBroker: @unchecked Sendable {
             state.leaderEpoch += 1
         }
     }
+
+    /// Begins a leader epoch in which partition 0 of topic `t` has only its first batches, as after an unclean
+    /// election, followed by new ones.
+    func truncate(keeping count: Int, adding batches: [[UInt8]]) throws {
+        let headers = try batches.map { try RecordBatchHeader(parsing: $0.span.bytes) }
+        let kept = state.withLock { Array($0.topics["t"]![0].batches.prefix(count)) }
+        let end = try kept.last.map { try RecordBatchHeader(parsing: $0.span.bytes).nextOffset.rawValue } ?? 0
+        state.withLock { state in
+            state.leaderEpoch += 1
+            var log = Log(batches: kept, nextOffset: end, epoch: LeaderEpoch(state.leaderEpoch))
+            for (batch, header) in zip(batches, headers) { _ = Self.store(batch, header, &log) }
+            state.topics["t"]![0] = log
+        }
+    }
+
+    /// Lets responses go that `Fault.hold` keeps back.
+    func release() { state.withLock { $0.isHolding = false } }
 
     /// What has come for an API, and what is to be done wrong with this request.
     func count(_ api: APIKey) -> Fault? {
@@ -194,7 +227,7 @@ final class FakeBroker: @unchecked Sendable {
         let offset = log.nextOffset
         var span = batch.mutableSpan
         var bytes = span.mutableBytes
-        RecordBatch.assign(baseOffset: Offset(offset), leaderEpoch: LeaderEpoch(0), in: &bytes)
+        RecordBatch.assign(baseOffset: Offset(offset), leaderEpoch: log.epoch, in: &bytes)
         log.batches.append(batch)
         log.nextOffset += Int64(header.lastOffsetDelta) + 1
         return offset
@@ -254,11 +287,15 @@ final class FakeHandler: FrameHandler {
         }
         let fault = broker.count(api)
         broker.noteArrival(of: api)
+        if api == .saslHandshake && ticket.connection.requestsInFlight > 1 {
+            broker.state.withLock { $0.pipelinedHandshakes += 1 }
+        }
         if case .disconnect = fault { return ticket.connection.close(because: "as the script says") }
         if case .silence = fault { return }
         do {
             var answers = FakeAnswers(broker, frame, slice)
             if case .refuse(let code) = fault { answers.refusal = code }
+            if case .refuseAfterwards(let code) = fault { answers.lateRefusal = code }
             if FakeBroker.ledAPIs.contains(api), broker.state.withLock({ $0.leader }) != broker.nodeID {
                 answers.leads = api == .fetch && broker.state.withLock { $0.closestReplica } == broker.nodeID
             }
@@ -268,6 +305,15 @@ final class FakeHandler: FrameHandler {
             }
             guard let bytes else { return ticket.completeWithoutResponse() }
             func complete() { ticket.complete(copying: bytes.span.bytes.extracting(4..<bytes.count)) }
+            func completeIfReleased() {
+                if !broker.state.withLock(\.isHolding) { return complete() }
+                ticket.connection.lane.schedule(afterMilliseconds: 5, completeIfReleased)
+            }
+            if case .hold = fault { return completeIfReleased() }
+            if case .delay(let milliseconds) = fault {
+                ticket.connection.lane.schedule(afterMilliseconds: milliseconds, complete)
+                return
+            }
             if !answers.hasNothing { return complete() }
             // Brokers wait a while when there is nothing to read. A client that asks again at once would keep
             // a core from all other tests.

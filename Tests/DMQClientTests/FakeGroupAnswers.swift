@@ -11,6 +11,7 @@ struct FakeGroupAnswers {
         var nextMember = 1
         var topics: [String] = []
         var offsets: [TopicPartition: Offset] = [:]
+        var epochs: [TopicPartition: LeaderEpoch] = [:]
         var isRebalancing = false
         /// Leaves, in order, with the version of the request.
         var left: [(memberID: String, version: Int16)] = []
@@ -122,6 +123,7 @@ struct FakeGroupAnswers {
                 for partition in topic.partitions {
                     let place = TopicPartition(topic: topic.name, partition: partition.partitionIndex)
                     state.group.offsets[place] = partition.committedOffset
+                    state.group.epochs[place] = partition.committedLeaderEpoch
                 }
             }
         }
@@ -137,14 +139,16 @@ struct FakeGroupAnswers {
     }
 
     private func fetch(_ request: OffsetFetchRequest) throws -> [UInt8] {
-        let offsets = base.broker.state.withLock(\.group.offsets)
+        let (offsets, epochs) = base.broker.state.withLock { ($0.group.offsets, $0.group.epochs) }
         return try base.encoded(
             OffsetFetchResponse(
                 topics: Dictionary(grouping: offsets, by: \.key.topic).map { topic, offsets in
                     .init(
                         name: topic,
                         partitions: offsets.map {
-                            .init(partitionIndex: $0.key.partition, committedOffset: $0.value)
+                            .init(
+                                partitionIndex: $0.key.partition, committedOffset: $0.value,
+                                committedLeaderEpoch: epochs[$0.key] ?? .none)
                         })
                 }))
     }
@@ -163,6 +167,8 @@ struct FakeGroupAnswers {
 
     private func transactionAnswer(_ api: APIKey) throws -> [UInt8]? {
         switch api {
+        case .addPartitionsToTxn: return try base.encoded(AddPartitionsToTxnResponse())
+        case .endTxn: return try base.encoded(EndTxnResponse(errorCode: base.refusal ?? .none))
         case .listTransactions:
             return try base.encoded(
                 ListTransactionsResponse(transactionStates: [

@@ -49,17 +49,20 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
     /// Sends a request, and repeats it while the coordinator moves, loads its state or cannot be reached.
     /// - Parameters:
     ///   - limits: how long; `connectMilliseconds` is not used.
+    ///   - uncertain: called after each failed attempt that the coordinator may have carried out.
     ///   - code: finds the error code of the whole response. Errors that do not pass are successes here.
     // Not specialized, for the build time: decision 0020.
     @_semantics("optimize.sil.specialize.generic.never")
     func call<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16> = Request.versions,
         adapt: ((inout Request, Int16) -> Void)? = nil, limits: CallLimits = CallLimits(),
-        code: @escaping (Request.Response) -> ErrorCode,
+        uncertain: (() -> Void)? = nil, code: @escaping (Request.Response) -> ErrorCode,
         _ completion: @escaping (Result<Answer<Request.Response>, ClientError>) -> Void
     ) {
         if !isClosed { core.join(self) }
-        CoordinatorCall(self, request, versions, adapt, limits, code, completion).attempt()
+        let call = CoordinatorCall(self, request, versions, adapt, limits, code, completion)
+        call.uncertain = uncertain
+        call.attempt()
     }
 
     /// Finds the coordinator, unless it is known.
@@ -160,6 +163,7 @@ private final class CoordinatorCall<Request: RequestMessage> {
     /// When the first attempt has failed.
     private var failingSince: UInt64?
     private var backoff: Backoff
+    var uncertain: (() -> Void)?
     private var core: ClientCore { coordinator.core }
 
     init(
@@ -201,6 +205,7 @@ private final class CoordinatorCall<Request: RequestMessage> {
             switch result {
             case .success(let answer):
                 let code = code(answer.body)
+                if code != .none && code.mayFollowCoordinatorAppend { uncertain?() }
                 if code == .none || !code.isRetriable { return completion(result) }
                 if code == .notCoordinator || code == .coordinatorNotAvailable { coordinator.markOutdated() }
                 again(
@@ -208,6 +213,7 @@ private final class CoordinatorCall<Request: RequestMessage> {
                         broker: answer.node, api: Request.apiKey, subject: "\(coordinator.key)", code: code,
                         message: nil))
             case .failure(let error):
+                if error.mayFollowRequest { uncertain?() }
                 coordinator.markOutdated()
                 error.isRetriable ? again(after: error) : completion(result)
             }

@@ -1,12 +1,25 @@
 internal import NodeLinks
 internal import RecordFormat
 
+/// An offset to read from, with the leader epoch of the record before it; `none` if that is unknown.
+struct FetchPosition: Equatable {
+    var offset: Offset
+    var epoch: LeaderEpoch
+}
+
 /// What a fetcher knows about a partition that it fetches.
 struct AssignedPartition {
     /// Nil until the start position is resolved.
     var position: Offset?
+    /// The leader epoch of the record before the position; `none` if it is unknown.
+    var epoch = LeaderEpoch.none
+    /// The topic and the leader epoch in which the log last had the records before the position.
+    var validation: (topicID: TopicID, leaderEpoch: LeaderEpoch)?
     var start: StartPosition
+    /// The leader is being asked for the position, or whether it is valid.
     var isResolving = false
+    /// Since when the metadata has had an older leader epoch than the position.
+    var isAheadSince: UInt64?
     var retryAt: UInt64 = 0
     /// Grows with each failure until a fetch succeeds.
     var backoff: Backoff?
@@ -19,6 +32,26 @@ struct AssignedPartition {
     var end: Offset?
     /// The latest error that may pass, and when the partition was last known to be available.
     var outage: (error: ClientError, since: UInt64)?
+
+    /// - Parameter epoch: of the record before a start offset.
+    init(_ start: StartPosition, epoch: LeaderEpoch) {
+        self.start = start
+        if case .offset(let offset) = start { move(to: FetchPosition(offset: offset, epoch: epoch)) }
+    }
+
+    mutating func move(to place: FetchPosition) {
+        (position, epoch) = (place.offset, place.epoch)
+        validation = nil
+        isAheadSince = nil
+    }
+
+    /// Whether the leader of an epoch may lack records before the position. Epochs of a deleted topic say
+    /// nothing about a new one with the same name.
+    func mustValidate(_ topicID: TopicID, _ leaderEpoch: LeaderEpoch) -> Bool {
+        if epoch.rawValue < 0 || leaderEpoch.rawValue < 0 || epoch == leaderEpoch { return false }
+        guard let validation else { return true }
+        return validation.topicID == topicID && validation.leaderEpoch != leaderEpoch
+    }
 }
 
 /// The state of fetching from one broker.

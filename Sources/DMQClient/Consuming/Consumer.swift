@@ -23,6 +23,7 @@ public final class Consumer: @unchecked Sendable {
     private let fetcher: Fetcher
     private let kept = Locked<[KeptDecompressor]>([])
     private let copies = Locked(RecordCopies())
+    private let epochs = Locked<[TopicPartition: ReadEpochs]>([:])
 
     /// - Throws: if the configuration is invalid.
     public init(_ client: Client, _ configuration: ConsumerConfiguration = ConsumerConfiguration())
@@ -44,6 +45,7 @@ public final class Consumer: @unchecked Sendable {
     public func assign(_ partitions: [TopicPartition: StartPosition]) {
         let fetcher = self.fetcher
         copies.withLock { $0 = RecordCopies() }
+        epochs.withLock { $0 = [:] }
         let number = queue.beginAssignment()
         _ = client.core.lane.submit { fetcher.assign(partitions, number) }
     }
@@ -55,25 +57,69 @@ public final class Consumer: @unchecked Sendable {
         _ = client.core.lane.submit { fetcher.add(partitions) }
     }
 
+    /// Adds partitions of a group, at their committed offsets if they have one, and otherwise at `start`.
+    func add(
+        _ partitions: Set<TopicPartition>, at committed: [TopicPartition: FetchPosition],
+        or start: StartPosition
+    ) {
+        var starts: [TopicPartition: StartPosition] = [:]
+        for partition in partitions {
+            starts[partition] = committed[partition].map { .offset($0.offset) } ?? start
+            epochs.withLock { $0[partition] = committed[partition].map { ReadEpochs($0) } }
+        }
+        if starts.isEmpty { return }
+        let fetcher = self.fetcher
+        _ = client.core.lane.submit { [starts] in fetcher.add(starts, epochs: committed.mapValues(\.epoch)) }
+    }
+
+    /// Offsets with the leader epochs of the records before them, as far as the reader has got these.
+    func commits(_ offsets: [TopicPartition: Offset]) -> [TopicPartition: GroupOffset] {
+        var commits: [TopicPartition: GroupOffset] = [:]
+        for (partition, offset) in offsets {
+            commits[partition] = GroupOffset(offset: offset, leaderEpoch: epoch(before: offset, partition))
+        }
+        return commits
+    }
+
+    private func epoch(before offset: Offset, _ partition: TopicPartition) -> LeaderEpoch {
+        epochs.withLock { $0[partition]?.epoch(before: offset) } ?? .none
+    }
+
     /// Stops reading partitions, and drops their records that were fetched but not read.
     public func remove(_ partitions: Set<TopicPartition>) async throws(ClientError) {
         if partitions.isEmpty { return }
         copies.withLock { _ = $0.drop(partitions) }
+        epochs.withLock { epochs in for partition in partitions { epochs[partition] = nil } }
         try await change { $0.remove(partitions) }
     }
 
     /// Continues at another position, also after a final error of the partition.
     public func seek(_ partition: TopicPartition, to position: StartPosition) async throws(ClientError) {
+        try await seek(partition, to: position, epoch: .none)
+    }
+
+    /// - Parameter epoch: of the record before an offset.
+    func seek(_ partition: TopicPartition, to position: StartPosition, epoch: LeaderEpoch)
+        async throws(ClientError)
+    {
         copies.withLock { _ = $0.drop([partition]) }
-        try await change { $0.seek(partition, to: position) }
+        var read: ReadEpochs?
+        if case .offset(let offset) = position {
+            read = ReadEpochs(FetchPosition(offset: offset, epoch: epoch))
+        }
+        epochs.withLock { [read] in $0[partition] = read }
+        try await change { $0.seek(partition, to: position, epoch: epoch) }
     }
 
     /// Returns no records of these partitions until `resume` is called. Their positions stay.
     public func pause(_ partitions: Set<TopicPartition>) async throws(ClientError) {
         let dropped = copies.withLock { $0.drop(partitions) }
+        let epoch = dropped.map { self.epoch(before: $0.offset, $0.partition) } ?? .none
         try await change { fetcher in
             fetcher.setPaused(true, partitions)
-            if let (partition, offset) = dropped { fetcher.seek(partition, to: .offset(offset)) }
+            if let (partition, offset) = dropped {
+                fetcher.seek(partition, to: .offset(offset), epoch: epoch)
+            }
         }
     }
 
@@ -168,7 +214,9 @@ public final class Consumer: @unchecked Sendable {
 
     private func unwrap(_ item: FetchQueue.Item) throws(ClientError) -> FetchedRecords {
         switch item {
-        case .records(let records): return records
+        case .records(let records):
+            epochs.withLock { $0[records.partition, default: ReadEpochs()].add(records) }
+            return records
         case .failure(let error): throw error
         }
     }

@@ -42,15 +42,18 @@ final class FetchQueue: @unchecked Sendable {
 
     /// Drops the records of some partitions, also final errors of them.
     /// - Returns: the position of the first dropped records of each partition.
-    func drop(_ partitions: Set<TopicPartition>) -> [TopicPartition: Offset] {
+    func drop(_ partitions: Set<TopicPartition>) -> [TopicPartition: FetchPosition] {
         locked {
-            var positions: [TopicPartition: Offset] = [:]
+            var positions: [TopicPartition: FetchPosition] = [:]
             var kept = Backlog<(assignment: UInt64, item: Item)>()
             while let entry = items.removeFirst() {
                 switch entry.item {
                 case .records(let records) where partitions.contains(records.partition):
                     byteCount -= records.byteCount
-                    if positions[records.partition] == nil { positions[records.partition] = records.position }
+                    if positions[records.partition] == nil {
+                        positions[records.partition] = FetchPosition(
+                            offset: records.position, epoch: records.previousEpoch)
+                    }
                 case .failure(let error) where error.partition.map(partitions.contains) == true: break
                 default: kept.append(entry)
                 }

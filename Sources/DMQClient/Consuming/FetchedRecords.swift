@@ -18,6 +18,11 @@ public struct FetchedRecords: Sendable {
     let aborted: [FetchResponse.AbortedTransaction]
     let checksChecksums: Bool
     let skipsAborted: Bool
+    /// The end of the records of finished transactions; -1 if the broker has not sent it.
+    package var lastStableOffset = Offset(-1)
+    /// The leader epochs of the record before `position`, and of the last batch.
+    var previousEpoch = LeaderEpoch.none
+    var lastEpoch = LeaderEpoch.none
 
     /// The received size, before decompression.
     public var byteCount: Int { bytes.byteCount }
@@ -79,16 +84,43 @@ public struct FetchedRecords: Sendable {
         }
     }
 
-    /// The offset after the last complete batch; nil if there is none.
-    static func end(of bytes: RawSpan) throws(RecordBatchError) -> Offset? {
+    /// Whether compaction has removed records between an offset and `nextPosition`.
+    package func hasGaps(from offset: Offset) -> Bool {
+        var (expected, hasGaps) = (max(position, offset), false)
+        forEachHeader { header in
+            if header.nextOffset <= expected { return }
+            if header.baseOffset > expected || Int64(header.recordCount) <= Int64(header.lastOffsetDelta) {
+                hasGaps = true
+            }
+            expected = header.nextOffset
+        }
+        return hasGaps
+    }
+
+    /// Calls `body` for every complete batch, also for markers and aborted records.
+    func forEachHeader(_ body: (RecordBatchHeader) -> Void) {
+        // The fetcher has parsed these headers before.
+        try? Self.forEachHeader(of: bytes.bytes, body)
+    }
+
+    /// The position after the last complete batch; nil if there is none.
+    static func end(of bytes: RawSpan) throws(RecordBatchError) -> FetchPosition? {
+        var end: FetchPosition?
+        try forEachHeader(of: bytes) {
+            end = FetchPosition(offset: $0.nextOffset, epoch: $0.partitionLeaderEpoch)
+        }
+        return end
+    }
+
+    private static func forEachHeader(
+        of bytes: RawSpan, _ body: (RecordBatchHeader) -> Void
+    ) throws(RecordBatchError) {
         var start = 0
-        var end: Offset?
         while bytes.byteCount - start >= RecordBatchHeader.byteCount {
             let header = try RecordBatchHeader(parsing: bytes.extracting(start..<bytes.byteCount))
             if header.byteCount > bytes.byteCount - start { break }
-            end = header.nextOffset
+            body(header)
             start += header.byteCount
         }
-        return end
     }
 }

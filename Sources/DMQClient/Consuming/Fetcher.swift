@@ -16,11 +16,11 @@ final class Fetcher: ClientMember, @unchecked Sendable {
     private static let hastyAnswerLimit = 4
 
     let core: ClientCore
-    private let configuration: ConsumerConfiguration
-    private let queue: FetchQueue
-    private var assigned: [TopicPartition: AssignedPartition] = [:]
+    let configuration: ConsumerConfiguration
+    let queue: FetchQueue
+    var assigned: [TopicPartition: AssignedPartition] = [:]
     /// Counts assignments: responses to requests of an earlier one are dropped.
-    private var assignment: UInt64 = 0
+    var assignment: UInt64 = 0
     private var sources: [Int32: FetchSource] = [:]
     private let links: FetchLinks
     private var wakeTimer: TimerID?
@@ -51,11 +51,10 @@ final class Fetcher: ClientMember, @unchecked Sendable {
     }
 
     /// Adds partitions to the assigned ones.
-    func add(_ partitions: [TopicPartition: StartPosition]) {
+    /// - Parameter epochs: the leader epoch of the record before each start offset, where it is known.
+    func add(_ partitions: [TopicPartition: StartPosition], epochs: [TopicPartition: LeaderEpoch] = [:]) {
         for (partition, start) in partitions where assigned[partition] == nil {
-            var state = AssignedPartition(position: nil, start: start)
-            if case .offset(let offset) = start { state.position = offset }
-            assigned[partition] = state
+            assigned[partition] = AssignedPartition(start, epoch: epochs[partition] ?? .none)
         }
         for topic in Set(partitions.keys.map(\.topic)) {
             let number = assignment
@@ -98,10 +97,9 @@ final class Fetcher: ClientMember, @unchecked Sendable {
     }
 
     /// Moves a partition to another position, also after a final error.
-    func seek(_ partition: TopicPartition, to start: StartPosition) {
+    func seek(_ partition: TopicPartition, to start: StartPosition, epoch: LeaderEpoch) {
         guard let known = assigned[partition] else { return }
-        var state = AssignedPartition(start: start)
-        if case .offset(let offset) = start { state.position = offset }
+        var state = AssignedPartition(start, epoch: epoch)
         state.isPaused = known.isPaused
         state.end = known.end
         assigned[partition] = state
@@ -114,7 +112,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         let dropped = isPaused ? queue.drop(partitions) : [:]
         for partition in partitions {
             assigned[partition]?.isPaused = isPaused
-            if let position = dropped[partition] { assigned[partition]?.position = position }
+            if let position = dropped[partition] { assigned[partition]?.move(to: position) }
         }
         pump()
     }
@@ -142,6 +140,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         var next = UInt64.max
         var isLeaderMissing = false
         var unresolved: [Int32: [TopicPartition]] = [:]
+        var unvalidated: [Int32: [TopicPartition: LeaderEpoch]] = [:]
         for (partition, state) in assigned where !state.isBroken && !state.isResolving && !state.isPaused {
             guard let described = core.metadata.leader(of: partition), let leader = described.leader else {
                 isLeaderMissing = isLeaderMissing || core.metadata.topics[partition.topic] != nil
@@ -158,14 +157,19 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                 unresolved[leader, default: []].append(partition)
                 continue
             }
+            let topicID = core.metadata.topics[partition.topic]?.id ?? .none
+            if state.mustValidate(topicID, described.leaderEpoch) {
+                unvalidated[leader, default: [:]][partition] = described.leaderEpoch
+                continue
+            }
             let closest = state.closest.flatMap {
                 $0.until > now && core.metadata.brokers[$0.node] != nil ? $0.node : nil
             }
             wanted[closest ?? leader, default: [:]][partition] = FetchSession.Entry(
-                offset: position, leaderEpoch: described.leaderEpoch,
-                topicID: core.metadata.topics[partition.topic]?.id ?? .none)
+                offset: position, leaderEpoch: described.leaderEpoch, topicID: topicID)
         }
         for (node, partitions) in unresolved { resolve(partitions, at: node) }
+        for (node, partitions) in unvalidated { next = min(next, validate(partitions, at: node)) }
         if queue.hasRoom {
             for (node, entries) in wanted {
                 let source = sources[node]
@@ -273,9 +277,10 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         var brought = false
         var available = Set(entries.keys)
         for topic in body.responses {
+            // The metadata may have another ID for the name by now.
             let name =
                 answer.version >= 13
-                ? core.metadata.topics.values.first { $0.id == topic.topicID }?.name : topic.topic
+                ? entries.first { $0.value.topicID == topic.topicID }?.key.topic : topic.topic
             guard let name else { continue }
             for data in topic.partitions {
                 let partition = TopicPartition(topic: name, partition: data.partitionIndex)
@@ -338,7 +343,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         let bytes = BufferSlice(
             answer.frame.buffer, (start + range.lowerBound)..<(start + range.upperBound))
         do throws(RecordBatchError) {
-            guard let end = try FetchedRecords.end(of: bytes.bytes), end > entry.offset else {
+            guard let end = try FetchedRecords.end(of: bytes.bytes), end.offset > entry.offset else {
                 return fail(
                     partition,
                     .malformed(
@@ -347,18 +352,22 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                             "\(bytes.byteCount) bytes of \(partition) hold no batch behind \(entry.offset)"
                     ))
             }
-            assigned[partition]?.position = end
+            let previousEpoch = assigned[partition]?.epoch ?? .none
+            assigned[partition]?.move(to: end)
+            assigned[partition]?.validation = (entry.topicID, entry.leaderEpoch)
             core.configuration.observer?.recordsFetched(
-                from: partition, byteCount: bytes.byteCount, nextOffset: end,
+                from: partition, byteCount: bytes.byteCount, nextOffset: end.offset,
                 highWatermark: data.highWatermark)
             queue.put(
                 .records(
                     FetchedRecords(
-                        partition: partition, position: entry.offset, nextPosition: end,
+                        partition: partition, position: entry.offset, nextPosition: end.offset,
                         highWatermark: data.highWatermark, logStart: data.logStartOffset, bytes: bytes,
                         aborted: data.abortedTransactions ?? [],
                         checksChecksums: configuration.checksChecksums,
-                        skipsAborted: configuration.isolation == .readCommitted)),
+                        skipsAborted: configuration.isolation == .readCommitted,
+                        lastStableOffset: data.lastStableOffset, previousEpoch: previousEpoch,
+                        lastEpoch: end.epoch)),
                 assignment)
         } catch {
             fail(partition, .corrupt(partition, entry.offset, error))
@@ -369,7 +378,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         .refused(broker: broker, api: .fetch, subject: subject, code: code, message: nil)
     }
 
-    private func noteOutage(_ partition: TopicPartition, _ error: ClientError, since: UInt64) {
+    func noteOutage(_ partition: TopicPartition, _ error: ClientError, since: UInt64) {
         let begin = assigned[partition]?.outage?.since ?? since
         assigned[partition]?.outage = (error.concerning(partition), begin)
     }
@@ -383,7 +392,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         }
     }
 
-    private func pause(_ partition: TopicPartition) {
+    func pause(_ partition: TopicPartition) {
         var backoff = assigned[partition]?.backoff ?? core.makeBackoff()
         assigned[partition]?.retryAt = core.lane.moment(afterMilliseconds: core.pause(&backoff))
         assigned[partition]?.backoff = backoff
@@ -396,93 +405,10 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         waitTimer = core.lane.schedule(afterMilliseconds: milliseconds) { queue.giveUp(number) }
     }
 
-    private func fail(_ partition: TopicPartition, _ error: ClientError) {
+    func fail(_ partition: TopicPartition, _ error: ClientError) {
         if assigned[partition] == nil { return }
         assigned[partition]?.isBroken = true
         queue.put(.failure(error), assignment)
-    }
-
-    private func reset(_ partition: TopicPartition, _ offset: Offset) {
-        guard let start = configuration.resetPosition else {
-            return fail(partition, .positionOutOfRange(partition, offset))
-        }
-        assigned[partition]?.position = nil
-        assigned[partition]?.start = start
-    }
-
-    // MARK: Positions
-
-    private func resolve(_ partitions: [TopicPartition], at node: Int32) {
-        var byKind: [OffsetQuery: [TopicPartition]] = [:]
-        for partition in partitions {
-            guard let state = assigned[partition] else { continue }
-            assigned[partition]?.isResolving = true
-            byKind[OffsetQuery(state.start), default: []].append(partition)
-        }
-        let number = assignment
-        let start = core.lane.now
-        for (query, asked) in byKind {
-            OffsetLookup.ask(
-                core, asked, query, isolation: configuration.isolation, at: node,
-                milliseconds: core.configuration.requestMilliseconds
-            ) { [weak self] results in
-                guard let self, number == assignment else { return }
-                for (partition, result) in results { resolved(partition, result, query, since: start) }
-                pump()
-            }
-        }
-    }
-
-    private func resolved(
-        _ partition: TopicPartition, _ result: Result<FoundOffset, ClientError>, _ query: OffsetQuery,
-        since start: UInt64
-    ) {
-        // The reader may have moved the partition in the meantime.
-        guard let state = assigned[partition], state.isResolving, state.position == nil,
-            OffsetQuery(state.start) == query
-        else { return }
-        assigned[partition]?.isResolving = false
-        switch result {
-        case .success(let found):
-            switch state.start {
-            case .last(let count):
-                // If the log may have fewer records, the log start offset is needed.
-                if found.offset.rawValue - count > 0, count >= 0 {
-                    assigned[partition]?.position = Offset(max(0, found.offset.rawValue - count))
-                    clamp(partition)
-                } else {
-                    assigned[partition]?.start = .earliest
-                }
-            case .timestamp where found.offset.rawValue < 0: assigned[partition]?.start = .latest
-            default: assigned[partition]?.position = found.offset
-            }
-        case .failure(let error):
-            if error.isRetriable {
-                noteOutage(partition, error, since: start)
-                core.metadata.markStale()
-                pause(partition)
-            } else {
-                fail(partition, error)
-            }
-        }
-    }
-
-    /// Moves a position before the log start offset to the log start offset.
-    private func clamp(_ partition: TopicPartition) {
-        guard let leader = core.metadata.leader(of: partition)?.leader else { return }
-        assigned[partition]?.isResolving = true
-        let number = assignment
-        OffsetLookup.ask(
-            core, [partition], .earliest, isolation: configuration.isolation, at: leader,
-            milliseconds: core.configuration.requestMilliseconds
-        ) { [weak self] results in
-            guard let self, number == assignment else { return }
-            assigned[partition]?.isResolving = false
-            if case .success(let found) = results[partition], let position = assigned[partition]?.position {
-                assigned[partition]?.position = max(position, found.offset)
-            }
-            pump()
-        }
     }
 
     func clientClosed() {

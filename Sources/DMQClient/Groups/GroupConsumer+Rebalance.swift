@@ -74,15 +74,11 @@ extension GroupConsumer {
 
     private func take(_ partitions: Set<TopicPartition>) async throws(ClientError) {
         let committed = try await GroupOffsets(client, member, configuration).committed(partitions)
-        var starts: [TopicPartition: StartPosition] = [:]
-        for partition in partitions {
-            starts[partition] = committed[partition].map { .offset($0) } ?? configuration.start
-        }
         state.withLock { state in
             state.owned.formUnion(partitions)
             state.lastCommit = now
         }
-        consumer.add(starts)
+        consumer.add(partitions, at: committed, or: configuration.start)
         if !partitions.isEmpty { await configuration.rebalanced?(self, .assigned(partitions)) }
     }
 

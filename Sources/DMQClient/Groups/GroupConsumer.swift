@@ -144,7 +144,10 @@ public final class GroupConsumer: @unchecked Sendable {
         let owned = assignment
         let committed = try await GroupOffsets(client, member, configuration).committed(owned)
         for partition in owned {
-            try await seek(partition, to: committed[partition].map { .offset($0) } ?? configuration.start)
+            let place = committed[partition]
+            try await consumer.seek(
+                partition, to: place.map { .offset($0.offset) } ?? configuration.start,
+                epoch: place?.epoch ?? .none)
         }
     }
 
@@ -169,8 +172,7 @@ public final class GroupConsumer: @unchecked Sendable {
                 group: configuration.groupID, reason: "\(foreign) is not assigned to this member")
         }
         do throws(ClientError) {
-            try await GroupOffsets(client, member, configuration).commit(
-                offsets.mapValues { GroupOffset(offset: $0) })
+            try await GroupOffsets(client, member, configuration).commit(consumer.commits(offsets))
         } catch {
             guard let loss = error.code.flatMap({ PartitionLoss($0) }) else { throw error }
             member.lose(loss)

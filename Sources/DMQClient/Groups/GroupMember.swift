@@ -101,7 +101,7 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
         }
         let committed = try await GroupOffsets(client, self, configuration).committed(partitions)
         return Dictionary(
-            partitions.map { ($0, committed[$0]) }, uniquingKeysWith: { first, _ in first })
+            partitions.map { ($0, committed[$0]?.offset) }, uniquingKeysWith: { first, _ in first })
     }
 
     func synchronize(

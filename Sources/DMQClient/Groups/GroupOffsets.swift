@@ -17,7 +17,9 @@ struct GroupOffsets {
     }
 
     /// The committed offsets of these partitions. Partitions without one are missing.
-    func committed(_ partitions: Set<TopicPartition>) async throws(ClientError) -> [TopicPartition: Offset] {
+    func committed(_ partitions: Set<TopicPartition>) async throws(ClientError) -> [TopicPartition:
+        FetchPosition]
+    {
         if partitions.isEmpty { return [:] }
         let topics = Dictionary(grouping: partitions, by: \.topic).map {
             OffsetFetchRequest.OffsetFetchRequestTopic(name: $0, partitionIndexes: $1.map(\.partition))
@@ -46,11 +48,12 @@ struct GroupOffsets {
                                     code: code,
                                     message: nil))
                         }
-                        var offsets: [TopicPartition: Offset] = [:]
+                        var offsets: [TopicPartition: FetchPosition] = [:]
                         for topic in answer.body.topics {
                             for found in topic.partitions where found.committedOffset >= .zero {
                                 let place = TopicPartition(topic: topic.name, partition: found.partitionIndex)
-                                offsets[place] = found.committedOffset
+                                offsets[place] = FetchPosition(
+                                    offset: found.committedOffset, epoch: found.committedLeaderEpoch)
                             }
                         }
                         return .success(offsets)

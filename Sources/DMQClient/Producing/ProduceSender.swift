@@ -11,7 +11,8 @@ internal import Transport
 /// and keeps it. After a failure the partition waits until no request is in flight; then the failed batches
 /// are sent again in the old order, one at a time. If a sequence number is missing for good, because a batch
 /// timed out or was refused, the partition continues with a new producer epoch from 0. Batches that may have
-/// been written fail in this case, because sending them again could duplicate them.
+/// been written fail in this case, because sending them again could duplicate them. Without idempotence they
+/// fail at once.
 final class ProduceSender: ClientMember, @unchecked Sendable {
     // @unchecked: everything that changes is touched on the client's lane only.
 
@@ -249,6 +250,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
                     records: .external(position: pieces.count, byteCount: bytes.byteCount)))
             pieces.append(bytes)
             batch.sentAt = core.lane.now
+            batch.topicID = core.metadata.topics[batch.queue.partition.topic]?.id ?? .none
             batch.queue.inFlight.append(batch)
         }
         let data = topics.map { name, partitions in
@@ -291,9 +293,10 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             for batch in open { settle(batch, answer) }
         case .failure(let error):
             for batch in open {
-                // With other errors the request was never sent.
-                if case .link(.disconnected) = error { batch.mayBeWritten = true }
-                if case .link(.timedOut) = error { batch.mayBeWritten = true }
+                // With acks=0 a request that was sent has succeeded.
+                if error.mayFollowRequest && configuration.acknowledgement != .none {
+                    batch.mayBeWritten = true
+                }
                 if error.isRetriable { requeue(batch, error) } else { fail(batch, error) }
             }
             if error.isRetriable { core.metadata.markStale() }
@@ -303,11 +306,11 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
 
     private func settle(_ batch: ProducerBatch, _ answer: Answer<ProduceResponse>) {
         let partition = batch.queue.partition
-        let id = core.metadata.topics[partition.topic]?.id ?? .none
         let topic = answer.body.responses.first {
-            answer.version >= 13 ? $0.topicID == id : $0.name == partition.topic
+            answer.version >= 13 ? $0.topicID == batch.topicID : $0.name == partition.topic
         }
         guard let found = topic?.partitionResponses.first(where: { $0.index == partition.partition }) else {
+            batch.mayBeWritten = true
             return fail(
                 batch,
                 .malformed(
@@ -316,6 +319,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         if found.errorCode == .none || found.errorCode == .duplicateSequenceNumber {
             return succeed(batch, found)
         }
+        if found.errorCode.mayFollowAppend(configuration.acknowledgement) { batch.mayBeWritten = true }
         let words = found.errorMessage ?? found.recordErrors.first?.batchIndexErrorMessage
         let error = ClientError.refused(
             broker: answer.node, api: .produce, subject: "records to \(partition)", code: found.errorCode,
@@ -358,6 +362,9 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
     private func requeue(_ batch: ProducerBatch, _ error: ClientError?, isAtOnce: Bool = false) {
         // A closed sender does not send it again.
         if isClosed { return fail(batch, .closed) }
+        if let error, batch.mayBeWritten, batch.identity == nil, !configuration.allowsDuplicates {
+            return fail(batch, error)
+        }
         batch.lastError = error
         let queue = batch.queue
         queue.retry(batch)
@@ -374,7 +381,13 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         }
     }
 
-    func fail(_ batch: ProducerBatch, _ error: ClientError) {
+    /// Ends a batch. If it may be in the log the error says so, whatever the last attempt has returned.
+    func fail(_ batch: ProducerBatch, _ cause: ClientError) {
+        var error = cause
+        // The records of a transaction are aborted with it.
+        if batch.mayBeWritten && !cause.mayBeWritten && transactions == nil {
+            error = .uncertain(batch.queue.partition, lastError: cause.fact)
+        }
         if batch.identity != nil { batch.queue.hasGap = true }
         transactions?.fail(error)
         observe(batch, error)

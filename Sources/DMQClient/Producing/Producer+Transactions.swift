@@ -21,8 +21,9 @@ public struct ProducerTransaction: Sendable {
         if offsets.isEmpty { return }
         let transactions = try producer.requireTransactions()
         let (member, groupID) = (consumer.member, consumer.configuration.groupID)
+        let commits = consumer.consumer.commits(offsets)
         let _: Bool = try await producer.client.perform { _, completion in
-            transactions.send(offsets, of: groupID, member.identity, to: member.coordinator) {
+            transactions.send(commits, of: groupID, member.identity, to: member.coordinator) {
                 completion($0.map { true })
             }
         }

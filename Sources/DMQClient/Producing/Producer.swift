@@ -226,7 +226,8 @@ public final class Producer: @unchecked Sendable {
 
     /// Sends all batches, and waits until all records that were enqueued before are acknowledged or have
     /// failed. Cancellation does not end the wait, so that a shutdown loses no records.
-    /// - Throws: the first failure, since the last flush, of a record without a completion.
+    /// - Throws: the first failure, since the last flush, of a record without a completion; if any of these
+    ///   records may have been written, the first such failure.
     public func flush() async throws(ClientError) {
         let accumulator = self.accumulator
         await withCheckedContinuation { continuation in

@@ -51,7 +51,9 @@ final class ProducerBatch {
     var baseSequence = SequenceNumber.none
     /// Its identity and sequence numbers were given by the caller.
     private(set) var isNumbered = false
-    /// A response is missing: the batch may be in the log.
+    /// The ID under which it was last sent, and by which the response names the topic.
+    var topicID = TopicID.none
+    /// A response is missing, or had an error that can follow the append: the batch may be in the log.
     var mayBeWritten = false
     /// It has timed out in flight: the response that may still come is ignored.
     var isSettled = false

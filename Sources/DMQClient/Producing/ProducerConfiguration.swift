@@ -16,6 +16,9 @@ public struct ProducerConfiguration: Sendable {
     /// With idempotence (KIP-98) retries neither duplicate nor reorder records. It needs `acknowledgement`
     /// all. Nil: on if possible.
     public var isIdempotent: Bool?
+    /// Without idempotence: whether records that may have been written are sent again, which can duplicate
+    /// them. Otherwise they fail with `uncertain`.
+    public var allowsDuplicates = false
     /// The name under which the coordinator knows the producer, for `Producer.withTransaction`. It stays the
     /// same when a program restarts, and no other running program has it: a new producer fences earlier ones.
     public var transactionalID: String?

@@ -28,6 +28,8 @@ final class ProducerTransactions: @unchecked Sendable {
     private var needsNewEpoch = false
     /// The coordinator has not answered the end of the last transaction.
     private var mustEnd = false
+    /// An attempt of the last EndTxn may have been carried out, whatever a later attempt has returned.
+    private var isEndUncertain = false
     private var isFenced = false
     private var hasOffsets = false
     private var added: Set<TopicPartition> = []
@@ -53,10 +55,11 @@ final class ProducerTransactions: @unchecked Sendable {
     func close() { coordinator.close() }
 
     private func ask<Request: RequestMessage>(
-        _ request: Request, versions: ClosedRange<Int16>, code: @escaping (Request.Response) -> ErrorCode,
+        _ request: Request, versions: ClosedRange<Int16>, uncertain: (() -> Void)? = nil,
+        code: @escaping (Request.Response) -> ErrorCode,
         _ completion: @escaping (Result<Request.Response, ClientError>) -> Void
     ) {
-        coordinator.call(request, versions: versions, code: code) { [id] result in
+        coordinator.call(request, versions: versions, uncertain: uncertain, code: code) { [id] result in
             completion(
                 result.flatMap { answer in
                     let code = code(answer.body)
@@ -118,7 +121,8 @@ final class ProducerTransactions: @unchecked Sendable {
             completion(
                 result.mapError { error in
                     needsNewEpoch = true
-                    mustEnd = error.code.map(\.isRetriable) ?? true
+                    // A producer that is fenced after its commit gets the same error as one fenced before.
+                    mustEnd = isEndUncertain || error.code?.isRetriable != false
                     return mustEnd
                         ? .transactionUncertain(transactionalID: id, lastError: error.fact)
                         : .transactionAborted(transactionalID: id, reason: error.fact)
@@ -155,7 +159,10 @@ final class ProducerTransactions: @unchecked Sendable {
         let request = EndTxnRequest(
             transactionalID: id, producerID: identity.id, producerEpoch: identity.epoch,
             committed: isCommitted)
-        ask(request, versions: Self.endVersions, code: { $0.errorCode }) { [self] result in
+        isEndUncertain = false
+        let uncertain = { [self] in isEndUncertain = true }
+        ask(request, versions: Self.endVersions, uncertain: uncertain, code: { $0.errorCode }) {
+            [self] result in
             if case .success = result { mustEnd = false }
             completion(result.map { _ in })
         }
@@ -209,7 +216,7 @@ final class ProducerTransactions: @unchecked Sendable {
 
     /// Adds offsets of a group, which are committed with the transaction.
     func send(
-        _ offsets: [TopicPartition: Offset], of groupID: String, _ member: GroupMemberIdentity,
+        _ offsets: [TopicPartition: GroupOffset], of groupID: String, _ member: GroupMemberIdentity,
         to groupCoordinator: CoordinatorLink, _ completion: @escaping Completion
     ) {
         guard let identity, failure == nil else {
@@ -233,7 +240,9 @@ final class ProducerTransactions: @unchecked Sendable {
                     .init(
                         name: topic,
                         partitions: offsets.map {
-                            .init(partitionIndex: $0.key.partition, committedOffset: $0.value)
+                            .init(
+                                partitionIndex: $0.key.partition, committedOffset: $0.value.offset,
+                                committedLeaderEpoch: $0.value.leaderEpoch)
                         })
                 })
             func code(_ response: TxnOffsetCommitResponse) -> ErrorCode {

@@ -378,7 +378,7 @@ final class RecordAccumulator: @unchecked Sendable {
         var resumed: [CheckedContinuation<Void, Never>] = []
         locked {
             bufferedByteCount -= batch.bufferedByteCount
-            if let error, unheardError == nil { unheardError = error }
+            if let error { unheardError = error.reported(after: unheardError) }
             let left = (unfinished[batch.generation] ?? 1) - 1
             unfinished[batch.generation] = left > 0 ? left : nil
             admitted = roomWaiters.filter { hasRoom($0.byteCount) }.map(\.result)

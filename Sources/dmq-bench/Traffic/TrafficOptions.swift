@@ -88,6 +88,8 @@ struct TrafficOptions: Sendable {
         producer.lingerMilliseconds = Int64(linger ?? (kind == .endToEnd ? 0 : 5))
         producer.inFlightPerBroker = command.integer("in-flight")
         if command.flag("no-idempotence") { producer.isIdempotent = false }
+        // As the clients that it is compared with.
+        producer.allowsDuplicates = true
         let batch = Int64(producer.batchByteCount)
         producer.requestByteCount = max(1 << 20, producer.batchByteCount)
         producer.bufferByteCount = Int(max(command.byteCount("buffer"), 2 * batch))
