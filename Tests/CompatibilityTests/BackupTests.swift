@@ -22,4 +22,22 @@ struct BackupTests {
         #expect(status == 0, "\(output)")
         #expect(source.stop() == 0 && target.stop() == 0)
     }
+
+    /// The cases are the functions of `clients/backup_changes.py`.
+    @Test(
+        "a restored topic is what the cluster had at the last backup, and losses are reported", .serialized,
+        arguments: [
+            "compaction", "slow_compacted_copy", "trimming", "truncation", "recreation", "deleted_selection",
+            "private_files",
+            "read_only_folder", "changed_during_restore",
+            "refused_restore",
+        ])
+    func changes(name: String) throws {
+        let folder = FileManager.default.temporaryDirectory.appendingPathComponent("dmq-backup-\(UUID())")
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let (status, output) = try ClientScript(name: "backup_changes.py").run([
+            name, RunningBroker.program.path, folder.path,
+        ])
+        #expect(status == 0, "\(output)")
+    }
 }

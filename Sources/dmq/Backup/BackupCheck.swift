@@ -6,7 +6,7 @@ import SystemIO
 enum BackupCheck {
     /// - Returns: the exit status, 1 if something is damaged.
     static func run(_ command: ParsedCommand) throws -> Int32 {
-        let folder = try BackupFolder(command.arguments[0], creates: false)
+        let folder = try BackupFolder(reading: command.arguments[0])
         guard let content = try folder.read() else { return 1 }
         let choice = TopicChoice(command.texts("topic"))
         let topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) }

@@ -27,6 +27,8 @@ enum BackupCommand {
         notes: [
             "Clients and brokers continue to work meanwhile. Records of open and aborted transactions are "
                 + "not copied. An interrupted backup continues when the command is run again.",
+            "The exit status is 1 also if records were deleted before the backup had them, or if the cluster "
+                + "has lost records that the backup had.",
             "Passwords of users cannot be read from a cluster and are not in a backup.",
         ])
 }

@@ -6,7 +6,13 @@ import Security
 /// Everything in a backup but the records, and how far these were copied. docs/backup.md describes its file.
 struct BackupContent {
     /// Changes when an older release could misread a backup.
-    static let version: Int64 = 1
+    static let newestVersion: Int64 = 2
+
+    /// The oldest version that can express this content, so that older releases read as much as possible.
+    var version: Int64 {
+        let partitions = topics.lazy.flatMap(\.partitions)
+        return partitions.contains { $0.generation > 0 || $0.start != nil || $0.isDoubtful } ? 2 : 1
+    }
 
     /// The copied records of a partition.
     struct Partition: Equatable {
@@ -16,6 +22,14 @@ struct BackupContent {
         /// The valid bytes of the partition's file. Bytes after them are from an interrupted run.
         var byteCount: Int64 = 0
         var recordCount: Int64 = 0
+        /// Where the last batch begins in the file; nil if that is unknown.
+        var lastPosition: Int64?
+        /// The log start offset in the cluster, if the file may have records before it.
+        var start: Offset?
+        /// How often the partition was copied again from its beginning, each time into a new file.
+        var generation: Int64 = 0
+        /// The copy may lack tombstones, and has to be made again.
+        var isDoubtful = false
     }
 
     /// A setting that differs from its default.
@@ -114,6 +128,10 @@ extension BackupContent {
                         json.field("next", partition.next?.rawValue)
                         json.field("bytes", partition.byteCount)
                         json.field("records", partition.recordCount)
+                        if let position = partition.lastPosition { json.field("last", position) }
+                        if let start = partition.start { json.field("start", start.rawValue) }
+                        if partition.generation > 0 { json.field("generation", partition.generation) }
+                        if partition.isDoubtful { json.field("doubtful", true) }
                     }
                 }
             }
@@ -202,8 +220,16 @@ extension BackupContent {
             let byteCount = json["bytes"]?.integer, byteCount >= 0,
             let recordCount = json["records"]?.integer, recordCount >= 0
         else { return nil }
-        let next = json["next"]?.integer.map { Offset($0) }
-        return Partition(number: number, next: next, byteCount: byteCount, recordCount: recordCount)
+        let (next, start, last) = (json["next"]?.integer, json["start"]?.integer, json["last"]?.integer)
+        let generation = json["generation"]?.integer ?? 0
+        guard next ?? 0 >= 0, start ?? 0 >= 0, last.map({ (0..<byteCount).contains($0) }) != false,
+            (0..<Int64.max).contains(generation)
+        else { return nil }
+        var partition = Partition(
+            number: number, next: next.map { Offset($0) }, byteCount: byteCount, recordCount: recordCount,
+            lastPosition: last, start: start.map { Offset($0) }, generation: generation)
+        if case .bool(true)? = json["doubtful"] { partition.isDoubtful = true }
+        return partition
     }
 
     private static func commit(_ json: JSONValue) -> Commit? {

@@ -6,50 +6,94 @@ import SystemIO
 ///
 /// ```
 /// content.json                        two lines of JSON: version and checksum, then BackupContent
+/// earlier-TIME.json                   the same, for topics as they were before the cluster lost records
 /// records/TOPIC/ID/PARTITION.log      the record batches of a partition, one after the other
-/// restore-CLUSTER.json                the producer ID with which it is restored to a cluster
+/// records/TOPIC/ID/PARTITION.N.log    the same, after the partition was copied again N times
+/// restore-CLUSTER.json                the producer ID with which release ac8e421 restored it to a cluster
 /// lock                                held by the command that uses the folder
 /// ```
 ///
 /// `content.json` is replaced atomically after the records that it refers to are synced, so that the next run
-/// continues there after an interruption.
+/// continues there after an interruption. Bytes that a content file refers to never change.
 final class BackupFolder {
     let path: String
+    /// The content file that the command was given.
+    private let contentPath: String
     private let files = PosixFileSystem()
-    private let lock: any DirectoryLock
+    private let lock: (any DirectoryLock)?
+    private var hasWarnedOfAccess = false
 
-    private var contentPath: String { path + "/content.json" }
+    private var recordsDirectory: String { path + "/records" }
 
     /// A content file that is larger is not read. A partition takes about 80 bytes.
     private static let maximumContentByteCount: Int64 = 1 << 30
 
-    /// - Parameter creates: whether a missing folder is created.
+    /// Opens a folder for `dmq backup`, and creates it if it is missing.
     /// - Throws: if another command uses the folder, or if it contains something else.
-    init(_ path: String, creates: Bool) throws {
+    init(writing path: String) throws {
         self.path = path
-        let content = path + "/content.json"
-        if creates {
-            try files.createDirectory(path)
-            let isBackup = try files.attributes(of: content) != nil
-            let names = try files.contents(ofDirectory: path).map(\.name)
-            if !isBackup,
-                names.contains(where: { $0 != "lock" && $0 != "records" && $0 != "content.json.new" })
-            {
-                throw CommandFailure("\(path) has other files; choose an empty folder for a new backup")
-            }
-        } else if try files.attributes(of: content) == nil {
-            throw CommandFailure("there is no backup in \(path)")
+        contentPath = path + "/content.json"
+        try files.createDirectory(path)
+        let names = try files.contents(ofDirectory: path).map(\.name)
+        if !names.contains("content.json"),
+            names.contains(where: { $0 != "lock" && $0 != "records" && $0 != "content.json.new" })
+        {
+            throw CommandFailure("\(path) has other files; choose an empty folder for a new backup")
         }
+        lock = try Self.lock(path, isOptional: false)
+        // The top of a mounted volume may belong to another user. Everything in it is private all the same.
+        try? files.makePrivate(path)
+        try files.createDirectory(recordsDirectory)
+        for part in [recordsDirectory, path + "/lock"] { makePrivate(part) }
+    }
+
+    /// Opens a backup for reading, which needs no permission to write.
+    /// - Parameter path: its folder, or a content file in it.
+    /// - Throws: if another command uses the folder.
+    init(reading path: String) throws {
+        if try files.attributes(of: path)?.kind == .regular {
+            self.path = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
+            contentPath = path
+        } else {
+            self.path = path
+            contentPath = path + "/content.json"
+        }
+        let isThere = try files.attributes(of: contentPath) != nil
+        guard isThere, try files.attributes(of: self.path + "/content.json") != nil else {
+            throw CommandFailure("there is no backup in \(self.path)")
+        }
+        lock = try Self.lock(self.path, isOptional: true)
+    }
+
+    /// - Parameter isOptional: returns nil if the folder is read-only. A backup that runs at the same time can
+    ///   then remove a file before it is opened, which is an error, but it cannot change what is read.
+    private static func lock(_ path: String, isOptional: Bool) throws -> (any DirectoryLock)? {
         do throws(IOError) {
-            lock = try files.lock(path + "/lock")
+            return try PosixFileSystem().lock(path + "/lock")
         } catch {
-            guard error.errno == .busy else { throw error }
-            throw CommandFailure("another command uses the backup in \(path)")
+            if error.errno == .busy { throw CommandFailure("another command uses the backup in \(path)") }
+            let refusals: [Errno] = [.accessDenied, .readOnlyFileSystem, .notPermitted]
+            if isOptional && refusals.contains(error.errno) { return nil }
+            throw error
         }
     }
 
-    /// Reads `content.json`; nil if there is none yet.
-    func read() throws -> BackupContent? {
+    /// Records, permissions and settings are as confidential as in the cluster. Some file systems have no modes.
+    private func makePrivate(_ part: String) {
+        do throws(IOError) {
+            try files.makePrivate(part)
+        } catch {
+            if !hasWarnedOfAccess { Program.complain("other users may be able to read the backup: \(error)") }
+            hasWarnedOfAccess = true
+        }
+    }
+
+    // MARK: Content
+
+    /// Reads the content file; nil if there is none yet.
+    func read() throws -> BackupContent? { try read(contentPath) }
+
+    private func read(_ contentPath: String) throws -> BackupContent? {
         guard try files.attributes(of: contentPath) != nil else { return nil }
         let file = try files.open(contentPath, .read)
         let byteCount = try file.byteCount()
@@ -63,10 +107,10 @@ final class BackupFolder {
         guard lines.count == 2, let head = JSONValue(parsing: Array(lines[0])),
             let version = head["version"]?.integer, let checksum = head["crc32c"]?.integer
         else { throw CommandFailure("\(contentPath) is damaged, or not of a backup") }
-        guard version <= BackupContent.version else {
+        guard version <= BackupContent.newestVersion else {
             throw CommandFailure(
                 "the backup in \(path) has version \(version), but this dmq reads versions up to "
-                    + "\(BackupContent.version); use a newer one")
+                    + "\(BackupContent.newestVersion); use a newer one")
         }
         let body = Array(lines[1])
         guard Int64(CRC32C.checksum(body.span.bytes)) == checksum, let json = JSONValue(parsing: body),
@@ -76,30 +120,41 @@ final class BackupFolder {
     }
 
     /// Replaces `content.json`. On return the new one is on stable storage.
-    func write(_ content: BackupContent) throws {
+    func write(_ content: BackupContent) throws { try write(content, to: contentPath) }
+
+    /// Keeps topics that `content.json` is about to lose.
+    /// - Returns: the path of the file, which `dmq restore` takes in the place of the folder.
+    func writeEarlier(_ content: BackupContent, time: Int64) throws -> String {
+        let file = "\(path)/earlier-\(time).json"
+        try write(content, to: file)
+        return file
+    }
+
+    private func write(_ content: BackupContent, to target: String) throws {
         var body = JSONText()
         content.write(to: &body)
         var head = JSONText()
         head.object { json in
             json.field("format", "dmq-backup")
-            json.field("version", BackupContent.version)
+            json.field("version", content.version)
             json.field("crc32c", CRC32C.checksum(body.bytes.span.bytes))
         }
         let bytes = head.bytes + [UInt8(ascii: "\n")] + body.bytes
         let draft = contentPath + ".new"
         let file = try files.open(draft, .createOrOpen)
+        makePrivate(draft)
         try file.truncate(to: 0)
         try file.write([BufferSlice(IOBuffer(copying: bytes), 0..<bytes.count)], at: 0)
         try file.sync(.full)
-        try files.rename(draft, to: contentPath)
+        try files.rename(draft, to: target)
         try files.syncDirectory(path)
     }
 
     // MARK: Restoring
 
-    /// The producer ID with which the backup is restored to a cluster; nil before the first time.
+    /// The producer ID with which release ac8e421 began to restore the backup to a cluster.
     func producerID(cluster: String) throws -> ProducerID? {
-        let path = producerPath(cluster)
+        let path = "\(self.path)/restore-\(cluster).json"
         if try files.attributes(of: path) == nil { return nil }
         guard let id = JSONValue(parsing: try SmallFile.read(path))?["producerID"]?.integer, id >= 0 else {
             throw CommandFailure("\(path) is damaged; delete it")
@@ -107,34 +162,27 @@ final class BackupFolder {
         return ProducerID(id)
     }
 
-    func write(_ id: ProducerID, cluster: String) throws {
-        var json = JSONText()
-        json.object { $0.field("producerID", id.rawValue) }
-        try SmallFile.write(producerPath(cluster), json.bytes)
-        try files.syncDirectory(path)
-    }
-
-    private func producerPath(_ cluster: String) -> String { "\(path)/restore-\(cluster).json" }
-
     // MARK: Records
 
     /// The file of a partition. It may not exist.
-    func recordsPath(_ topic: BackupContent.Topic, _ partition: Int32) -> String {
-        "\(path)/records/\(topic.name)/\(topic.id)/\(partition).log"
+    private func recordsPath(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) -> String {
+        let generation = partition.generation > 0 ? ".\(partition.generation)" : ""
+        return "\(recordsDirectory)/\(topic.name)/\(topic.id)/\(partition.number)\(generation).log"
     }
 
     /// Opens the file of a partition for appending, and removes the bytes that `content.json` does not know.
     func openForAppending(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) throws
         -> any File
     {
-        let directory = "\(path)/records/\(topic.name)/\(topic.id)"
+        let parent = "\(recordsDirectory)/\(topic.name)"
+        let directory = "\(parent)/\(topic.id)"
         if try files.attributes(of: directory) == nil {
             try files.createDirectory(directory)
-            for part in [path, path + "/records", "\(path)/records/\(topic.name)"] {
-                try files.syncDirectory(part)
-            }
+            for part in [parent, directory] { makePrivate(part) }
+            for part in [path, recordsDirectory, parent] { try files.syncDirectory(part) }
         }
-        let file = try files.open(recordsPath(topic, partition.number), .createOrOpen)
+        let file = try files.open(recordsPath(topic, partition), .createOrOpen)
+        makePrivate(file.path)
         let found = try file.byteCount()
         guard found >= partition.byteCount else {
             throw CommandFailure(
@@ -149,6 +197,34 @@ final class BackupFolder {
     func batches(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) throws -> BatchFile? {
         if partition.byteCount == 0 { return nil }
         return try BatchFile(
-            files.open(recordsPath(topic, partition.number), .read), byteCount: partition.byteCount)
+            files.open(recordsPath(topic, partition), .read), byteCount: partition.byteCount)
+    }
+
+    /// Removes the files of partitions that no content file refers to, and makes the others private, which
+    /// release ac8e421 did not.
+    func tidy(_ content: BackupContent) throws {
+        var topics = content.topics
+        for name in try files.contents(ofDirectory: path).map(\.name) where name.hasSuffix(".json") {
+            makePrivate("\(path)/\(name)")
+            if name.hasPrefix("earlier-") { topics += try read("\(path)/\(name)")?.topics ?? [] }
+        }
+        let used = Set(topics.flatMap { topic in topic.partitions.map { recordsPath(topic, $0) } })
+        for topic in try files.contents(ofDirectory: recordsDirectory) where topic.kind == .directory {
+            let parent = "\(recordsDirectory)/\(topic.name)"
+            makePrivate(parent)
+            for id in try files.contents(ofDirectory: parent)
+            where id.kind == .directory && TopicID(id.name) != nil {
+                try tidy("\(parent)/\(id.name)", keeping: used)
+            }
+        }
+    }
+
+    private func tidy(_ directory: String, keeping used: Set<String>) throws {
+        makePrivate(directory)
+        for name in try files.contents(ofDirectory: directory).map(\.name) where name.hasSuffix(".log") {
+            let file = "\(directory)/\(name)"
+            if used.contains(file) { makePrivate(file) } else { try files.remove(file) }
+        }
+        if try files.contents(ofDirectory: directory).isEmpty { try files.removeDirectory(directory) }
     }
 }

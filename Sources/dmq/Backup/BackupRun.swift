@@ -14,10 +14,20 @@ final class BackupRun {
     private let timeoutMilliseconds: Int64
     private let brokerCount: Int
     private var content: BackupContent
-    private var isClean = true
+    /// Whether the backup will be what the cluster has.
+    private var isComplete = true
+    /// Whether the cluster has deleted or lost records in a way that an operator has to know of.
+    private var hasLosses = false
+    private let start = SystemClock().wallClockMilliseconds()
+    /// Topics as they were before this run replaced records that the cluster does not have any more.
+    private var earlier: BackupContent
+    /// The `delete.retention.ms` of each topic that is copied.
+    private var tombstoneMilliseconds: [String: Int64] = [:]
 
     /// Partitions that are copied at the same time. Each has an open file.
     private static let partitionsAtOnce = 64
+    /// A partition is read again when retention, compaction or truncation overtakes the copy.
+    private static let maximumRounds = 5
 
     init(_ command: ParsedCommand, _ client: Client) async throws {
         self.command = command
@@ -27,8 +37,10 @@ final class BackupRun {
         // Before the folder is created.
         let cluster = try await Admin(client, command).describeCluster(includesFenced: true)
         brokerCount = cluster.brokers.count
-        folder = try BackupFolder(command.arguments[0], creates: true)
+        folder = try BackupFolder(writing: command.arguments[0])
         content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
+        earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
+        earlier.completed = content.completed ?? start
         if content.clusterID != cluster.clusterID {
             throw CommandFailure(
                 "\(folder.path) has a backup of the cluster \(content.clusterID), but this is "
@@ -41,34 +53,25 @@ final class BackupRun {
         }
     }
 
-    /// - Returns: whether everything could be copied.
+    /// - Returns: whether everything could be copied, and nothing was missed or lost.
     func run() async throws -> Bool {
-        let start = SystemClock().wallClockMilliseconds()
         let topics = try await findTopics()
         let commits = try await readCommits(Set(topics.map(\.name)))
-        try merge(topics)
-        let jobs = try await findJobs(topics)
+        try await merge(topics)
         content.completed = nil
         try folder.write(content)
         let stop = try StopRequest {}
         defer { stop.end() }
-        var progress = CopyProgress(records: jobs.reduce(0) { $0 + ($1.end - $1.start) })
-        var rest = jobs[...]
-        while !rest.isEmpty {
-            let part = Array(rest.prefix(Self.partitionsAtOnce))
-            rest = rest.dropFirst(part.count)
-            let copy = try PartitionCopy(part, client, folder, timeoutMilliseconds: timeoutMilliseconds)
-            isClean = try await copy.run(&content, &progress, stop) && isClean
-            if stop.isRequested {
-                progress.end()
-                throw CommandFailure("interrupted; the same command continues the backup")
-            }
-        }
+        var progress = CopyProgress(records: 0)
+        try await copy(topics, &progress, stop)
         progress.end()
+        if stop.isRequested { throw CommandFailure("interrupted; the same command continues the backup") }
+        try await checkIDs(topics)
         content.commits = commits
-        try await readSettings(topics)
-        if isClean { content.completed = start }
+        try await readClusterSettings()
+        if isComplete { content.completed = start }
         try folder.write(content)
+        try folder.tidy(content)
         let recordCount = content.topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount }
         let output = Output()
         try output.line(
@@ -76,88 +79,192 @@ final class BackupRun {
                 + "\(TopicCommand.count(content.topics.count, "topic")) with "
                 + "\(TopicCommand.count(recordCount, "record"))")
         try output.flush()
-        return isClean
+        return isComplete && !hasLosses
     }
 
-    private func complain(_ text: String) {
+    private func reportIncomplete(_ text: String) {
         Program.complain(text)
-        isClean = false
+        isComplete = false
+    }
+
+    private func reportLoss(_ text: String) {
+        Program.complain(text)
+        hasLosses = true
+    }
+
+    /// Reports that the cluster has lost records of a topic, and keeps the backup's copy of them.
+    private func keepEarlier(_ topic: BackupContent.Topic, because reason: String) throws {
+        if !earlier.topics.contains(where: { $0.name == topic.name }) {
+            earlier.topics.append(topic)
+            earlier.commits += content.commits.filter { $0.partition.topic == topic.name }
+        }
+        let path = try folder.writeEarlier(earlier, time: start)
+        reportLoss("\(reason); it is copied again, and 'dmq restore \(path)' restores the earlier records")
     }
 
     // MARK: Topics
 
+    /// The selected topics that exist.
+    /// - Throws: if a selection finds nothing that is or was in the cluster.
     private func findTopics() async throws -> [TopicDescription] {
-        if !content.selection.isEmpty { return try await TopicChoice(content.selection).find(client) }
-        return try await Admin(client, command).describeTopics().values.compactMap { result in
-            guard case .success(let topic) = result, !topic.isInternal else { return nil }
-            return topic
-        }.sorted { $0.name < $1.name }
+        let choice = TopicChoice(content.selection)
+        if content.topics.isEmpty && !choice.isEmpty { return try await choice.find(client) }
+        let admin = Admin(client, command)
+        var results = choice.names.isEmpty ? [:] : try await admin.describeTopics(choice.names)
+        if choice.isEmpty || !choice.patterns.isEmpty {
+            for (name, result) in try await admin.describeTopics()
+            where choice.isEmpty || choice.matches(name) {
+                if (try? result.get())?.isInternal != true { results[name] = result }
+            }
+        }
+        for topic in content.topics where results[topic.name] == nil { Self.noteDeleted(topic.name) }
+        return results.sorted { $0.key < $1.key }.compactMap { name, result in
+            switch result {
+            case .success(let topic): return topic
+            case .failure(let error) where error.code == .unknownTopicOrPartition: Self.noteDeleted(name)
+            case .failure(let error): reportIncomplete("\(name) is not copied: \(error)")
+            }
+            return nil
+        }
     }
 
-    /// Adds new topics and partitions to the content.
-    private func merge(_ topics: [TopicDescription]) throws {
+    private static func noteDeleted(_ name: String) {
+        Program.complain("\(name) does not exist any more; the backup keeps its records")
+    }
+
+    /// Adds new topics and partitions to the content, and reads the settings of topics.
+    private func merge(_ topics: [TopicDescription]) async throws {
+        // Later runs are to have all records of new partitions, the first one those that are left.
+        let firstOffset: Offset? = content.topics.isEmpty && content.completed == nil ? nil : .zero
         for topic in topics {
             if topic.isInternal { throw CommandFailure("\(topic.name) is internal and cannot be backed up") }
-            let factor = brokerCount == 1 ? nil : topic.partitions.map(\.replicas.count).max()
-            let place: Int
-            if let known = content.topics.firstIndex(where: { $0.name == topic.name }) {
-                place = known
-                if content.topics[known].id != topic.id {
-                    complain(
-                        "\(topic.name) was deleted and created again since the last backup, which keeps the "
-                            + "earlier topic; back up the new one to another folder")
-                    continue
-                }
-            } else {
-                place = content.topics.count
-                content.topics.append(
-                    BackupContent.Topic(name: topic.name, id: topic.id, replicationFactor: factor))
+            let new = BackupContent.Topic(name: topic.name, id: topic.id)
+            let place = content.topics.firstIndex { $0.name == topic.name } ?? content.topics.count
+            if place == content.topics.count {
+                content.topics.append(new)
+            } else if content.topics[place].id != topic.id {
+                try keepEarlier(
+                    content.topics[place],
+                    because: "\(topic.name) was deleted and created again since the last backup")
+                content.topics[place] = new
+                content.commits.removeAll { $0.partition.topic == topic.name }
             }
-            content.topics[place].replicationFactor = factor
+            content.topics[place].replicationFactor =
+                brokerCount == 1 ? nil : topic.partitions.map(\.replicas.count).max()
             while content.topics[place].partitions.count < topic.partitions.count {
                 let number = Int32(content.topics[place].partitions.count)
-                content.topics[place].partitions.append(BackupContent.Partition(number: number))
+                content.topics[place].partitions.append(
+                    BackupContent.Partition(number: number, next: firstOffset))
             }
-        }
-        let names = Set(topics.map(\.name))
-        for topic in content.topics where !names.contains(topic.name) {
-            Program.complain("\(topic.name) does not exist any more; the backup keeps its records")
+            let settings = try await Admin(client, command).describeSettings(of: .topic(topic.name))
+            content.topics[place].settings = Self.changed(settings)
+            tombstoneMilliseconds[topic.name] =
+                settings.first { $0.name == "delete.retention.ms" }?.value.flatMap { Int64($0) } ?? .max
         }
     }
 
-    /// The partitions with new records.
-    private func findJobs(_ topics: [TopicDescription]) async throws -> [PartitionCopy.Job] {
-        let ids = Dictionary(topics.map { ($0.name, $0.id) }, uniquingKeysWith: { first, _ in first })
-        var known: [TopicPartition: (topic: Int, next: Offset?)] = [:]
-        for (place, topic) in content.topics.enumerated() where ids[topic.name] == topic.id {
+    /// Consumers find topics by name, so records of a topic that was created again may be in the wrong files.
+    private func checkIDs(_ topics: [TopicDescription]) async throws {
+        if topics.isEmpty { return }
+        let current = try await Admin(client, command).describeTopics(topics.map(\.name))
+        for topic in topics {
+            guard case .success(let found)? = current[topic.name], found.id != topic.id else { continue }
+            reportIncomplete("\(topic.name) was deleted and created again during the backup; run it again")
+        }
+    }
+
+    // MARK: Records
+
+    /// A partition to copy.
+    private struct Job {
+        let topicIndex: Int
+        /// Whether its earlier copy cannot be continued.
+        var startsAgain = false
+    }
+
+    private func copy(_ topics: [TopicDescription], _ progress: inout CopyProgress, _ stop: StopRequest)
+        async throws
+    {
+        let names = Set(topics.map(\.name))
+        var jobs: [TopicPartition: Job] = [:]
+        for (place, topic) in content.topics.enumerated() where names.contains(topic.name) {
             for partition in topic.partitions {
-                known[TopicPartition(topic: topic.name, partition: partition.number)] = (
-                    place, partition.next
-                )
+                jobs[TopicPartition(topic: topic.name, partition: partition.number)] = Job(
+                    topicIndex: place, startsAgain: partition.isDoubtful)
             }
         }
-        let all = known.keys.inOrder()
+        let round = CopyRound(client: client, folder: folder, timeoutMilliseconds: timeoutMilliseconds)
+        for _ in 0..<Self.maximumRounds where !jobs.isEmpty {
+            var rest = try await plan(jobs)[...]
+            progress.expect(records: rest.reduce(0) { $0 + $1.remainingCount })
+            jobs = [:]
+            while !rest.isEmpty {
+                let part = Array(rest.prefix(Self.partitionsAtOnce))
+                rest = rest.dropFirst(part.count)
+                report(try await round.run(part, &content, &progress, stop))
+                if stop.isRequested { return }
+                for copy in part { jobs[copy.partition] = try nextJob(after: copy) }
+            }
+        }
+        for partition in jobs.keys.inOrder() {
+            reportIncomplete("\(partition) changes faster than it can be copied")
+        }
+    }
+
+    private func report(_ unavailable: Unavailable) {
+        for line in unavailable.lines { reportIncomplete(line) }
+    }
+
+    /// Compares the bounds of partitions with their earlier copies.
+    private func plan(_ jobs: [TopicPartition: Job]) async throws -> [PartitionCopy] {
+        let all = jobs.keys.inOrder()
         var unavailable = Unavailable()
         let starts = unavailable.take(try await client.availableOffsets(all, .earliest))
         // The last stable offset: records of open transactions come with a later backup.
         let ends = unavailable.take(
             try await client.availableOffsets(all, .latest, isolation: .readCommitted))
-        unavailable.complain()
-        if !unavailable.isEmpty { isClean = false }
-        return all.compactMap { partition in
-            guard let (place, next) = known[partition], let first = starts[partition]?.offset,
+        report(unavailable)
+        return try all.compactMap { partition -> PartitionCopy? in
+            guard let job = jobs[partition], let first = starts[partition]?.offset,
                 let end = ends[partition]?.offset
             else { return nil }
-            if let next, next > end {
-                complain("\(partition) has lost records: it ends at \(end), the backup at \(next)")
-                return nil
+            let topic = content.topics[job.topicIndex]
+            var stored = topic.partitions[Int(partition.partition)]
+            var startsAgain = job.startsAgain || first < stored.start ?? .zero
+            if let next = stored.next, next < first {
+                reportLoss(
+                    "\(partition): records \(next) to \(first) were deleted before the backup had them")
+            } else if let next = stored.next, next > max(first, end) {
+                try keepEarlier(
+                    topic, because: "\(partition) has lost records: it ends at \(end), the backup at \(next)")
+                startsAgain = true
             }
-            if let next, next < first {
-                Program.complain("\(partition): records \(next) to \(first) were deleted before this backup")
+            if startsAgain {
+                stored = BackupContent.Partition(number: stored.number, generation: stored.generation + 1)
             }
-            let start = max(next ?? first, first)
-            return start < end
-                ? PartitionCopy.Job(topic: place, partition: partition, start: start, end: end) : nil
+            return try PartitionCopy(
+                topic, at: job.topicIndex, stored, isReplacement: startsAgain, bounds: (first, end),
+                tombstoneMilliseconds: tombstoneMilliseconds[topic.name] ?? .max, folder)
+        }
+    }
+
+    /// Nil if this run has nothing more to do for the partition.
+    private func nextJob(after copy: PartitionCopy) throws -> Job? {
+        switch copy.outcome {
+        case .done where copy.state.isDoubtful:
+            reportIncomplete(
+                "\(copy.partition) may have keys that were deleted: copying it took longer than its "
+                    + "delete.retention.ms; raise that, and run the backup again")
+            return nil
+        case .done, .unavailable, nil: return nil
+        case .moved:
+            return Job(topicIndex: copy.topicIndex, startsAgain: copy.isReplacement || copy.state.isDoubtful)
+        case .compacted: return Job(topicIndex: copy.topicIndex, startsAgain: true)
+        case .truncated:
+            try keepEarlier(
+                content.topics[copy.topicIndex],
+                because: "\(copy.partition) has lost records: it has others than the backup")
+            return Job(topicIndex: copy.topicIndex, startsAgain: true)
         }
     }
 
@@ -169,7 +276,7 @@ final class BackupRun {
         if try await !AbsentCoordinators.complain(
             admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures)
         {
-            isClean = false
+            isComplete = false
         }
         var commits: [BackupContent.Commit] = []
         for group in groups.found {
@@ -185,14 +292,9 @@ final class BackupRun {
         return commits
     }
 
-    private func readSettings(_ topics: [TopicDescription]) async throws {
-        for topic in topics {
-            guard let place = content.topics.firstIndex(where: { $0.id == topic.id && $0.name == topic.name })
-            else { continue }
-            content.topics[place].settings = try await changedSettings(.topic(topic.name))
-        }
-        content.brokerSettings = try await changedSettings(.broker(nil))
+    private func readClusterSettings() async throws {
         let admin = Admin(client, command)
+        content.brokerSettings = Self.changed(try await admin.describeSettings(of: .broker(nil)))
         content.quotas = try await admin.describeQuotas().map {
             BackupContent.Quota(entity: $0.entity, values: $0.values)
         }
@@ -206,9 +308,9 @@ final class BackupRun {
     }
 
     /// Settings that were changed for this resource itself. Passwords cannot be read.
-    private func changedSettings(_ resource: ConfigResource) async throws -> [BackupContent.ChangedSetting] {
+    private static func changed(_ settings: [ConfigEntry]) -> [BackupContent.ChangedSetting] {
         let sources = ["DYNAMIC_TOPIC_CONFIG", "DYNAMIC_DEFAULT_BROKER_CONFIG"]
-        return try await Admin(client, command).describeSettings(of: resource).compactMap { entry in
+        return settings.compactMap { entry in
             guard sources.contains(entry.source), let value = entry.value, !entry.isSensitive else {
                 return nil
             }

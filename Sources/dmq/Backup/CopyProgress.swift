@@ -10,16 +10,19 @@ struct CopyProgress {
     private let isTerminal = StandardStream.error.isTerminal
     private let start: UInt64
     private var lastShown: UInt64
-    private let totalRecordCount: Int64
+    private var totalRecordCount: Int64
     private var doneRecordCount: Int64 = 0
     private(set) var byteCount: Int64 = 0
 
     /// - Parameter records: the number of records to copy, also those that may have been deleted since.
     init(records: Int64) {
-        totalRecordCount = max(records, 1)
+        totalRecordCount = records
         start = clock.monotonicNanoseconds()
         lastShown = start
     }
+
+    /// Sets the number of records that are left to copy.
+    mutating func expect(records: Int64) { totalRecordCount = doneRecordCount + records }
 
     mutating func add(records: Int64, bytes: Int) {
         doneRecordCount += records
@@ -27,7 +30,7 @@ struct CopyProgress {
         let now = clock.monotonicNanoseconds()
         guard now - lastShown >= (isTerminal ? Self.terminalNanoseconds : Self.logNanoseconds) else { return }
         lastShown = now
-        let percent = min(100, doneRecordCount * 100 / totalRecordCount)
+        let percent = min(100, doneRecordCount * 100 / max(totalRecordCount, 1))
         let rate = Int64(Double(byteCount) / (Double(now - start) / 1e9))
         let text = "\(percent) %, \(ByteCountText.format(byteCount)), \(ByteCountText.format(rate))/s"
         _ = try? StandardStream.error.write(isTerminal ? "\r\u{1B}[K\(text)" : "\(text)\n")

@@ -3,147 +3,153 @@ import DMQClient
 import RecordFormat
 import SystemIO
 
-/// Copies the record batches of some partitions into the files of a backup.
+/// Copies the record batches of one partition into its file of a backup.
+///
+/// New records may be appended to an earlier copy only if the result is what the cluster has:
+///
+/// - The cluster still has the last batch of the copy, and no other one after it. So that batch is read again.
+/// - Compaction has removed none of the new records. One of them could have been a tombstone.
+///
+/// Otherwise the partition is copied again, into a new file that replaces the old one when it is complete.
 final class PartitionCopy {
-    /// Records of a partition to copy.
-    struct Job {
-        /// The place of the topic in the content.
-        let topic: Int
-        let partition: TopicPartition
-        let start: Offset
-        let end: Offset
+    enum Outcome {
+        case done
+        /// Compaction has removed records that the copy does not have.
+        case compacted
+        /// The cluster has lost records that the copy has.
+        case truncated
+        /// The log's start or end has passed the position.
+        case moved
+        case unavailable
     }
 
-    private struct Target {
-        let job: Job
-        let file: any File
-        var next: Offset
-        /// Whether the file has bytes that are not synced.
-        var isDirty = false
-    }
+    /// The place of the topic in the content.
+    let topicIndex: Int
+    let partition: TopicPartition
+    /// Whether the file replaces an earlier one.
+    let isReplacement: Bool
+    /// What the file has.
+    private(set) var state: BackupContent.Partition
+    /// The offset of the next fetch.
+    private(set) var position: Offset
+    private(set) var end: Offset
+    /// Nil while the copy continues.
+    var outcome: Outcome?
 
-    private let client: Client
+    private let topic: BackupContent.Topic
     private let folder: BackupFolder
-    private let jobs: [Job]
-    private let timeoutMilliseconds: Int64
-    private let clock = SystemClock()
-    private let decompressor = Decompressor()
-    private let compressor = Compressor()
+    private let tombstoneMilliseconds: Int64
+    /// Where the new records begin.
+    private let newStart: Offset
+    /// The last batch of the earlier copy, until it was read again.
+    private var expected: RecordBatchHeader?
+    /// Whether the earlier copy has records that are not before the log start offset.
+    private let isContinued: Bool
+    private var hasSeenGaps = false
+    private var firstResponseTime: UInt64?
+    /// Open while it has bytes that are not synced.
+    private var file: (any File)?
 
-    private static let waitMilliseconds: Int64 = 200
-    /// After this time or size the files are synced. An interrupted backup copies at most this much again.
-    private static let checkpointNanoseconds: UInt64 = 5_000_000_000
-    private static let checkpointByteCount: Int64 = 1 << 30
-
-    init(_ jobs: [Job], _ client: Client, _ folder: BackupFolder, timeoutMilliseconds: Int64) throws {
-        self.jobs = jobs
-        self.client = client
-        self.folder = folder
-        self.timeoutMilliseconds = timeoutMilliseconds
-    }
-
-    /// - Parameter stop: ends the copy early, after what it has is synced.
-    /// - Returns: whether all jobs were completed. Partitions that could not be read are printed on the
-    ///   standard error.
-    func run(
-        _ content: inout BackupContent, _ progress: inout CopyProgress, _ stop: StopRequest
-    ) async throws -> Bool {
-        var targets: [TopicPartition: Target] = [:]
-        for job in jobs {
-            let topic = content.topics[job.topic]
-            let file = try folder.openForAppending(topic, topic.partitions[Int(job.partition.partition)])
-            targets[job.partition] = Target(job: job, file: file, next: job.start)
-        }
-        var configuration = ConsumerConfiguration()
-        configuration.isolation = .readCommitted
-        configuration.resetPosition = .earliest
-        // Each batch is checked before it is written.
-        configuration.checksChecksums = false
-        let consumer = try Consumer(client, configuration)
-        defer { consumer.close() }
-        consumer.assign(targets.mapValues { .offset($0.job.start) })
-        var open = Set(targets.keys)
-        var unavailable = Unavailable()
-        var lastCheckpoint = (time: clock.monotonicNanoseconds(), byteCount: progress.byteCount)
-        while !open.isEmpty && !stop.isRequested {
-            if let records = try await consumer.fetch(milliseconds: Self.waitMilliseconds) {
-                guard var target = targets[records.partition] else { continue }
-                if records.position > target.next {
-                    Program.complain(
-                        "\(records.partition): records \(target.next) to \(records.position) were deleted "
-                            + "during the backup")
-                }
-                let byteCount = try append(records, to: target.file, &content, target.job)
-                progress.add(records: records.nextPosition - target.next, bytes: byteCount)
-                target.next = records.nextPosition
-                target.isDirty = true
-                targets[records.partition] = target
-                if target.next >= target.job.end { open.remove(records.partition) }
-            } else {
-                for (partition, error) in try await consumer.outages(ofMilliseconds: timeoutMilliseconds)
-                where open.remove(partition) != nil {
-                    unavailable.add(partition, error)
-                }
-            }
-            let now = clock.monotonicNanoseconds()
-            if now - lastCheckpoint.time >= Self.checkpointNanoseconds
-                || progress.byteCount - lastCheckpoint.byteCount >= Self.checkpointByteCount
-            {
-                lastCheckpoint = (now, progress.byteCount)
-                try checkpoint(&targets, content)
-            }
-        }
-        try checkpoint(&targets, content)
-        unavailable.complain()
-        return unavailable.isEmpty
-    }
-
-    /// Makes the copied records durable, then the content that refers to them.
-    private func checkpoint(
-        _ targets: inout [TopicPartition: Target], _ content: BackupContent
+    /// - Parameters:
+    ///   - stored: the earlier copy, which ends within `bounds`, or an empty one.
+    ///   - bounds: from the log start offset to the last stable offset.
+    ///   - tombstoneMilliseconds: the topic's `delete.retention.ms`.
+    init(
+        _ topic: BackupContent.Topic, at topicIndex: Int, _ stored: BackupContent.Partition,
+        isReplacement: Bool,
+        bounds: (start: Offset, end: Offset), tombstoneMilliseconds: Int64, _ folder: BackupFolder
     ) throws {
-        for (partition, target) in targets where target.isDirty {
-            try target.file.sync(.full)
-            targets[partition]?.isDirty = false
-        }
-        try folder.write(content)
+        self.topic = topic
+        self.topicIndex = topicIndex
+        self.isReplacement = isReplacement
+        self.tombstoneMilliseconds = tombstoneMilliseconds
+        self.folder = folder
+        partition = TopicPartition(topic: topic.name, partition: stored.number)
+        let last = try folder.batches(topic, stored)?.last(at: stored.lastPosition)
+        let header = last.flatMap { $0.header.lastOffset >= bounds.start ? $0.header : nil }
+        expected = header
+        isContinued = header != nil
+        position = max(header?.baseOffset ?? bounds.start, bounds.start)
+        end = bounds.end
+        newStart = max(stored.next ?? bounds.start, bounds.start)
+        state = stored
+        state.next = newStart
+        state.lastPosition = last?.position
+        if last != nil && bounds.start > .zero { state.start = bounds.start }
+        if position >= end { outcome = .done }
     }
 
-    /// Appends the batches of a fetch to the file of their partition.
+    /// The number of offsets that are left to copy.
+    var remainingCount: Int64 { max(end - max(position, newStart), 0) }
+
+    /// Appends the new batches of a fetch to the file.
+    /// - Parameter now: nanoseconds of the monotonic clock.
     /// - Returns: the number of bytes.
-    private func append(
-        _ records: FetchedRecords, to file: any File, _ content: inout BackupContent, _ job: Job
-    ) throws -> Int {
-        var slices: [BufferSlice] = []
-        var recordCount: Int64 = 0
-        for batch in try records.batches() {
-            if batch.header.baseOffset < records.position {
-                // The first records of the batch were deleted.
-                let (bytes, count) = try rest(of: batch, from: records.position)
-                if count > 0 { slices.append(BufferSlice(IOBuffer(copying: bytes), 0..<bytes.count)) }
-                recordCount += Int64(count)
-            } else {
-                slices.append(batch.bytes)
-                recordCount += Int64(batch.header.recordCount)
+    func append(_ records: FetchedRecords, now: UInt64) throws -> Int {
+        var batches = try records.batches()[...]
+        hasSeenGaps = hasSeenGaps || records.hasGaps(from: position)
+        if position < newStart && !skipKnown(&batches, isLast: records.nextPosition >= newStart) {
+            outcome = hasSeenGaps ? .compacted : .truncated
+            return 0
+        }
+        let since = firstResponseTime ?? now
+        firstResponseTime = since
+        if records.hasGaps(from: newStart) {
+            if isContinued {
+                outcome = .compacted
+                return 0
             }
+            // The records that have superseded the missing ones may be newer than this run.
+            end = max(end, records.lastStableOffset)
+            // A tombstone outlasts the records with its key for this time only.
+            if Int64(clamping: (now - since) / 1_000_000) > tombstoneMilliseconds { state.isDoubtful = true }
         }
-        let number = Int(job.partition.partition)
-        let byteCount = slices.reduce(0) { $0 + $1.byteCount }
-        if byteCount > 0 {
-            try file.write(slices, at: content.topics[job.topic].partitions[number].byteCount)
-        }
-        content.topics[job.topic].partitions[number].byteCount += Int64(byteCount)
-        content.topics[job.topic].partitions[number].recordCount += recordCount
-        content.topics[job.topic].partitions[number].next = records.nextPosition
+        let byteCount = try write(batches)
+        position = records.nextPosition
+        state.next = max(position, newStart)
+        if position >= end { outcome = .done }
         return byteCount
     }
 
-    private func rest(of batch: FetchedBatch, from start: Offset) throws -> (bytes: [UInt8], count: Int32) {
-        var builder = RecordBatchBuilder(rewriting: batch.header)
-        var cursor = try RecordCursor(batch.bytes.bytes, header: batch.header, decompressor: decompressor)
-        while let record = try cursor.next() {
-            if record.offset >= start { builder.append(record) }
+    /// Removes the batches before the new ones.
+    /// - Returns: whether they are what the earlier copy has.
+    private func skipKnown(_ batches: inout ArraySlice<FetchedBatch>, isLast: Bool) -> Bool {
+        while let found = batches.first?.header, found.baseOffset < newStart {
+            guard let known = expected.take(), found.lastOffset == known.lastOffset,
+                found.partitionLeaderEpoch == known.partitionLeaderEpoch,
+                found.crc == known.crc || Self.isRewritten(found) || Self.isRewritten(known)
+            else { return false }
+            batches.removeFirst()
         }
-        return (try builder.finish(compressor: compressor), builder.recordCount)
+        return !isLast || expected == nil
+    }
+
+    /// Whether compaction, or a log start offset within the batch, has changed its checksum.
+    private static func isRewritten(_ header: RecordBatchHeader) -> Bool {
+        header.recordCount <= header.lastOffsetDelta || header.attributes.hasDeleteHorizon
+    }
+
+    private func write(_ batches: ArraySlice<FetchedBatch>) throws -> Int {
+        let parts: [(bytes: BufferSlice, header: RecordBatchHeader)] = try batches.compactMap { batch in
+            if batch.header.baseOffset >= position { return (batch.bytes, batch.header) }
+            // The first records of the batch were deleted.
+            return try BatchFile.records(from: position, of: batch.bytes, batch.header)
+        }
+        guard let last = parts.last else { return 0 }
+        let file = try self.file ?? folder.openForAppending(topic, state)
+        self.file = file
+        try file.write(parts.map(\.bytes), at: state.byteCount)
+        let byteCount = parts.reduce(0) { $0 + $1.bytes.byteCount }
+        state.byteCount += Int64(byteCount)
+        state.recordCount += parts.reduce(0) { $0 + Int64($1.header.recordCount) }
+        state.lastPosition = state.byteCount - Int64(last.bytes.byteCount)
+        return byteCount
+    }
+
+    /// Makes the copied records durable, and enters them into the content, which can then be written.
+    func checkpoint(_ content: inout BackupContent) throws {
+        try file.take()?.sync(.full)
+        if isReplacement && outcome != .done { return }
+        content.topics[topicIndex].partitions[Int(state.number)] = state
     }
 }

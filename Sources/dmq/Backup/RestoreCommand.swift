@@ -17,8 +17,11 @@ enum RestoreCommand {
             BackupCommand.topicOption,
             CommandOption("check", .flag, summary: "only read the backup and verify its checksums"),
             CommandOption("incomplete", .flag, summary: "also restore a backup whose last run did not end"),
+            CommandOption(
+                "all-records", .flag, summary: "also records that retention or trimming had deleted"),
         ],
-        arguments: CommandArguments("FOLDER", count: 1...1, "written by dmq backup"),
+        arguments: CommandArguments(
+            "FOLDER", count: 1...1, "written by dmq backup, or one of its earlier-*.json"),
         examples: [
             CommandExample("dmq restore /backup/dmq -b new1:9092", "to the cluster of broker new1"),
             CommandExample("dmq restore /backup/dmq -t events", "one topic, with the offsets of its groups"),

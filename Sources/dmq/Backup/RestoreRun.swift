@@ -9,7 +9,8 @@ final class RestoreRun {
     private let client: Client
     private let folder: BackupFolder
     private let content: BackupContent
-    private let topics: [BackupContent.Topic]
+    /// With the numbers of the records that are restored.
+    private var topics: [BackupContent.Topic]
     private let isWhole: Bool
     private var isClean = true
     /// The new offset of each committed one.
@@ -21,7 +22,7 @@ final class RestoreRun {
     init(_ command: ParsedCommand, _ client: Client) throws {
         self.command = command
         self.client = client
-        folder = try BackupFolder(command.arguments[0], creates: false)
+        folder = try BackupFolder(reading: command.arguments[0])
         guard let content = try folder.read() else {
             throw CommandFailure("there is no backup in \(folder.path)")
         }
@@ -41,10 +42,12 @@ final class RestoreRun {
 
     /// - Returns: whether everything could be restored.
     func run() async throws -> Bool {
+        try excludeDeletedRecords()
         let (restored, complete) = try await prepareTopics()
         let total = restored.flatMap(\.topic.partitions).reduce(0) { $0 + $1.recordCount }
         var progress = CopyProgress(records: total)
-        try await write(restored.map(\.topic) + complete, &progress)
+        try await write(restored.map(\.topic), isOpen: true, &progress)
+        try await write(complete, isOpen: false, &progress)
         progress.end()
         for topic in restored { try await topic.finish() }
         try await restoreCommits()
@@ -65,6 +68,21 @@ final class RestoreRun {
     }
 
     // MARK: Topics and records
+
+    /// Leaves out the records before each log start offset. Afterwards only partitions that have such records
+    /// have a `start`.
+    private func excludeDeletedRecords() throws {
+        for (place, topic) in topics.enumerated() {
+            for (number, partition) in topic.partitions.enumerated() {
+                guard let start = partition.start else { continue }
+                let count =
+                    command.flag("all-records")
+                    ? 0 : try folder.batches(topic, partition)?.skip(before: start) ?? 0
+                topics[place].partitions[number].recordCount -= count
+                if count == 0 { topics[place].partitions[number].start = nil }
+            }
+        }
+    }
 
     /// - Returns: topics that need records, and topics that have all of them.
     private func prepareTopics() async throws -> ([RestoredTopic], complete: [BackupContent.Topic]) {
@@ -94,40 +112,66 @@ final class RestoreRun {
         return (open, complete)
     }
 
-    private func write(_ topics: [BackupContent.Topic], _ progress: inout CopyProgress) async throws {
+    /// - Parameter isOpen: whether the topics may lack records. Of the others only offsets are translated.
+    private func write(_ topics: [BackupContent.Topic], isOpen: Bool, _ progress: inout CopyProgress)
+        async throws
+    {
         var commits: [TopicPartition: Set<Offset>] = [:]
         for commit in content.commits { commits[commit.partition, default: []].insert(commit.offset) }
         let cluster = try await Admin(client, command).describeCluster().clusterID
-        let producerID: ProducerID
-        if let known = try folder.producerID(cluster: cluster) {
-            producerID = known
-        } else {
-            producerID = try await client.newProducerID()
-            try folder.write(producerID, cluster: cluster)
-        }
-        let all = topics.flatMap { topic in topic.partitions.map { (topic, $0) } }
-        var rest = all[...]
+        let storedID = try folder.producerID(cluster: cluster)
+        let (decompressor, compressor) = (Decompressor(), Compressor())
+        var rest = topics.flatMap { topic in topic.partitions.map { (topic, $0) } }[...]
         while !rest.isEmpty {
             let part = Array(rest.prefix(Self.partitionsAtOnce))
             rest = rest.dropFirst(part.count)
-            try await write(part, commits, producerID, &progress)
+            let places = part.map { TopicPartition(topic: $0.name, partition: $1.number) }
+            // Topics may be seconds old.
+            for name in Set(places.map(\.topic)) { _ = try await client.topic(name) }
+            let ends = try await client.offsets(places, .latest).mapValues(\.offset)
+            let writers = isOpen ? try await lastWriters(ends) : [:]
+            let restores = try zip(part, places).map { entry, place -> PartitionRestore in
+                let (topic, partition) = entry
+                let isOriginal = partition.generation == 0 && partition.start == nil
+                let producerID =
+                    (isOriginal ? storedID : nil) ?? PartitionRestore.producerID(topic, partition)
+                if let writer = writers[place], writer != producerID {
+                    throw CommandFailure(
+                        "\(place) has records of another program, or of the backup before it changed; delete the topic first"
+                    )
+                }
+                let file = try folder.batches(topic, partition)
+                if let start = partition.start { _ = try file?.skip(before: start) }
+                return PartitionRestore(
+                    place, file, end: ends[place] ?? .zero, commits: commits[place] ?? [], producerID,
+                    decompressor, compressor)
+            }
+            try await write(restores, &progress)
         }
     }
 
-    private func write(
-        _ part: [(BackupContent.Topic, BackupContent.Partition)], _ commits: [TopicPartition: Set<Offset>],
-        _ producerID: ProducerID, _ progress: inout CopyProgress
-    ) async throws {
-        let (decompressor, compressor) = (Decompressor(), Compressor())
-        let places = part.map { TopicPartition(topic: $0.name, partition: $1.number) }
-        // Topics may be seconds old.
-        for name in Set(places.map(\.topic)) { _ = try await client.topic(name) }
-        let ends = try await client.offsets(places, .latest)
-        var open = try zip(part, places).map { entry, place in
-            PartitionRestore(
-                place, try folder.batches(entry.0, entry.1), end: ends[place]?.offset ?? .zero,
-                commits: commits[place] ?? [], producerID, decompressor, compressor)
+    /// The producer ID of the last batch of each partition that is not empty.
+    private func lastWriters(_ ends: [TopicPartition: Offset]) async throws -> [TopicPartition: ProducerID] {
+        let starts = ends.compactMapValues {
+            $0 > .zero ? StartPosition.offset(Offset($0.rawValue - 1)) : nil
         }
+        if starts.isEmpty { return [:] }
+        let consumer = try Consumer(client)
+        defer { consumer.close() }
+        consumer.assign(starts)
+        var writers: [TopicPartition: ProducerID] = [:]
+        while writers.count < starts.count {
+            guard let records = try await consumer.fetch(milliseconds: client.configuration.apiMilliseconds)
+            else {
+                throw CommandFailure("the records that an earlier run has restored cannot be read")
+            }
+            writers[records.partition] = try records.batches().last?.header.producerID ?? ProducerID.none
+        }
+        return writers
+    }
+
+    private func write(_ restores: [PartitionRestore], _ progress: inout CopyProgress) async throws {
+        var open = restores
         var configuration = ProducerConfiguration()
         configuration.batchByteCount = 1 << 20
         configuration.requestByteCount = 8 << 20
@@ -143,21 +187,32 @@ final class RestoreRun {
                 left.append(partition)
                 let place = partition.partition
                 try await producer.enqueue(batch: batch.bytes, batch.header, to: place) { result in
-                    // An offset is missing if the broker only knows that it has the batch.
-                    guard case .success(let written) = result, let offset = written.offset,
-                        offset != batch.start
-                    else { return }
-                    failure.withLock {
-                        $0 = "\(place) got records at \(offset) instead of \(batch.start): others write to it"
-                    }
+                    guard let text = Self.failure(result, place, start: batch.start) else { return }
+                    failure.withLock { $0 = $0 ?? text }
                 }
                 progress.add(records: Int64(batch.header.recordCount), bytes: batch.bytes.byteCount)
                 if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }
             }
             open = left
         }
-        try await producer.close()
+        // Each batch has a completion, which gets the same failure.
+        try? await producer.close()
         if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }
+    }
+
+    /// Nil if a batch was written at `start`.
+    private static func failure(
+        _ result: Result<RecordMetadata, ClientError>, _ place: TopicPartition, start: Offset
+    ) -> String? {
+        switch result {
+        case .failure(let error):
+            // Whether the batch was written does not matter: the next run begins at the end offset.
+            return "\(error.fact); the same command continues without writing records twice"
+        case .success(let written):
+            // An offset is missing if the broker only knows that it has the batch.
+            guard let offset = written.offset, offset != start else { return nil }
+            return "\(place) got records at \(offset) instead of \(start): others write to it"
+        }
     }
 
     // MARK: Everything else

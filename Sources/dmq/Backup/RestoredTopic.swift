@@ -62,6 +62,11 @@ struct RestoredTopic {
                 topic.name, partitions: Int32(topic.partitions.count), replicationFactor: factor,
                 settings: temporary)
             for result in try await admin.createTopics([new]).values { _ = try result.get() }
+            if let factor, let wanted = topic.replicationFactor, Int(factor) < wanted {
+                Program.complain(
+                    "\(topic.name) gets \(TopicCommand.count(Int(factor), "replica")) instead of \(wanted), because the "
+                        + "cluster has no more brokers; 'dmq topic alter --replicas' adds replicas later")
+            }
             return .open
         }
         guard ends.count == topic.partitions.count else {

@@ -275,4 +275,5 @@ def main():
     print("backups work")
 
 
-main()
+if __name__ == "__main__":
+    main()
