@@ -155,8 +155,8 @@ final class FakeBroker: @unchecked Sendable {
         }
     }
 
-    /// Begins a leader epoch in which partition 0 of topic `t` has only its first batches, as after an unclean
-    /// election, followed by new ones.
+    /// Begins a leader epoch in which partition 0 of topic `t` has only its first batches, as after an
+    /// unclean election, followed by new ones.
     func truncate(keeping count: Int, adding batches: [[UInt8]]) throws {
         let headers = try batches.map { try RecordBatchHeader(parsing: $0.span.bytes) }
         let kept = state.withLock { Array($0.topics["t"]![0].batches.prefix(count)) }

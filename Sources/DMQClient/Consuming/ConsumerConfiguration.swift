@@ -38,8 +38,8 @@ public struct ConsumerConfiguration: Sendable {
     public var prefetchByteCount = 8 << 20
     /// Whether the checksum of every batch is verified.
     public var checksChecksums = true
-    /// Where to continue if the position is not in the log any more; nil: reading throws. If a new leader lacks
-    /// records that were read, any value continues at the first offset at which the logs differ.
+    /// Where to continue if the position is not in the log any more; nil: reading throws. If a new leader
+    /// lacks records that were read, any value continues at the first offset at which the logs differ.
     public var resetPosition: StartPosition?
     /// How long to wait for a topic that the broker does not know.
     public var topicMilliseconds: Int64 = 5_000

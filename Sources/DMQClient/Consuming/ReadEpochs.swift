@@ -27,7 +27,8 @@ struct ReadEpochs {
         }
         end = records.nextPosition
         if entries.last?.epoch == records.lastEpoch { return }
-        // Offsets that compaction has removed count for the later epoch, whose end is certain to be after them.
+        // Offsets that compaction has removed count for the later epoch, whose end is certain to be after
+        // them.
         var start = records.position
         records.forEachHeader { header in
             if entries.last?.epoch != header.partitionLeaderEpoch {

@@ -65,8 +65,8 @@ final class BackupFolder {
         lock = try Self.lock(self.path, isOptional: true)
     }
 
-    /// - Parameter isOptional: returns nil if the folder is read-only. A backup that runs at the same time can
-    ///   then remove a file before it is opened, which is an error, but it cannot change what is read.
+    /// - Parameter isOptional: returns nil if the folder is read-only. A backup that runs at the same time
+    ///   can then remove a file before it is opened, which is an error, but it cannot change what is read.
     private static func lock(_ path: String, isOptional: Bool) throws -> (any DirectoryLock)? {
         do throws(IOError) {
             return try PosixFileSystem().lock(path + "/lock")
@@ -78,7 +78,8 @@ final class BackupFolder {
         }
     }
 
-    /// Records, permissions and settings are as confidential as in the cluster. Some file systems have no modes.
+    /// Records, permissions and settings are as confidential as in the cluster. Some file systems have no
+    /// modes.
     private func makePrivate(_ part: String) {
         do throws(IOError) {
             try files.makePrivate(part)

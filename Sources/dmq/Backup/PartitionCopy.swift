@@ -7,7 +7,8 @@ import SystemIO
 ///
 /// New records may be appended to an earlier copy only if the result is what the cluster has:
 ///
-/// - The cluster still has the last batch of the copy, and no other one after it. So that batch is read again.
+/// - The cluster still has the last batch of the copy, and no other one after it. So that batch is read
+///   again.
 /// - Compaction has removed none of the new records. One of them could have been a tombstone.
 ///
 /// Otherwise the partition is copied again, into a new file that replaces the old one when it is complete.

@@ -47,9 +47,9 @@ final class PartitionRestore {
         self.compressor = compressor
     }
 
-    /// The producer ID for these records, which needs no file: it is the same in every run, and another one once
-    /// the records have other sequence numbers. Clusters count the IDs that they assign from 0, and never get
-    /// to 2^62.
+    /// The producer ID for these records, which needs no file: it is the same in every run, and another one
+    /// once the records have other sequence numbers. Clusters count the IDs that they assign from 0, and
+    /// never get to 2^62.
     static func producerID(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) -> ProducerID {
         let name = Array("\(topic.id) \(partition.generation) \(partition.start ?? .zero)".utf8)
         return ProducerID(1 << 62 | Int64(CRC32C.checksum(name.span.bytes)))

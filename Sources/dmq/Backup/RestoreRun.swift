@@ -137,7 +137,8 @@ final class RestoreRun {
                     (isOriginal ? storedID : nil) ?? PartitionRestore.producerID(topic, partition)
                 if let writer = writers[place], writer != producerID {
                     throw CommandFailure(
-                        "\(place) has records of another program, or of the backup before it changed; delete the topic first"
+                        "\(place) has records of another program, or of the backup before it changed; "
+                            + "delete the topic first"
                     )
                 }
                 let file = try folder.batches(topic, partition)

@@ -64,8 +64,9 @@ struct RestoredTopic {
             for result in try await admin.createTopics([new]).values { _ = try result.get() }
             if let factor, let wanted = topic.replicationFactor, Int(factor) < wanted {
                 Program.complain(
-                    "\(topic.name) gets \(TopicCommand.count(Int(factor), "replica")) instead of \(wanted), because the "
-                        + "cluster has no more brokers; 'dmq topic alter --replicas' adds replicas later")
+                    "\(topic.name) gets \(TopicCommand.count(Int(factor), "replica")) instead of "
+                        + "\(wanted), because the cluster has no more brokers; "
+                        + "'dmq topic alter --replicas' adds replicas later")
             }
             return .open
         }

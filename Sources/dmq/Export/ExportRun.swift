@@ -39,8 +39,8 @@ struct ExportRun {
     /// - Returns: whether everything could be read.
     func run() async throws -> Bool {
         let rows = try await ClusterRows(client, command)
-        // Users and permissions are confidential. SQLite gives its other files the same mode, and reports a path
-        // that cannot be created.
+        // Users and permissions are confidential. SQLite gives its other files the same mode, and reports a
+        // path that cannot be created.
         let files = PosixFileSystem()
         if (try? files.open(path, .createNew)) != nil { try? files.makePrivate(path) }
         let database = try SQLiteDatabase(path)
