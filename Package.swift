@@ -111,70 +111,77 @@ let package = Package(
         // The pages of the web console, which the compiler embeds.
         .target(name: "CConsole", exclude: ["Pages"]),
         library("Base"),
+        library("Names"),
 
         // Level 1: the kernel, and the bytes.
         library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
         library(
             "RecordFormat",
-            ["Base", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"), "CShims"]),
+            [
+                "Base", "Names", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"),
+                "CShims",
+            ]),
         library("Settings", ["Base"]),
 
         // Level 2: the storage engine.
-        library("LogStorage", ["Base", "SystemIO", "RecordFormat"]),
+        library("LogStorage", ["Base", "Names", "SystemIO", "RecordFormat"]),
         library("Transport", ["Base", "SystemIO"]),
 
         // Level 2: identities and permissions.
-        library("Security", ["Base", "SystemIO", "COpenSSL", "CCurl"]),
+        library("Security", ["Base", "Names", "SystemIO", "COpenSSL", "CCurl"]),
 
         // Level 2: consensus, as a function of what comes in.
         library("RaftConsensus", ["Base"]),
 
         // Level 2: the wire protocol, generated from its schemas by tools/schema.
         .target(
-            name: "KafkaProtocol", dependencies: ["Base", "RecordFormat"], exclude: ["Schemas"],
+            name: "KafkaProtocol", dependencies: ["Base", "Names", "RecordFormat"], exclude: ["Schemas"],
             swiftSettings: common),
 
         // Level 3: what the cluster's metadata says.
-        library("ClusterMetadata", ["Base", "RecordFormat", "KafkaProtocol", "Security"]),
+        library("ClusterMetadata", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
 
         // Level 3: who leads, and who waits.
-        library("Replication", ["Base", "SystemIO", "RecordFormat", "LogStorage"]),
+        library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
 
         // Level 3: how nodes and clients ask nodes.
-        library("NodeLinks", ["Base", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
+        library("NodeLinks", ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
         .target(
             name: "DMQClient",
             dependencies: [
-                "Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks",
+                "Base", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport",
+                "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
         // Level 4: who decides what the metadata says.
         library(
             "RaftController",
             [
-                "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
                 "ClusterMetadata", "RaftConsensus",
             ]),
 
         // Level 4: who keeps groups and what they have committed.
-        library("Coordinators", ["Base", "RecordFormat", "KafkaProtocol"]),
+        library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
 
         // Level 5: the node.
         library(
             "Broker",
             [
-                "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+                "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
             ]),
 
         // Level 6: a node for the tests of other programs.
-        library("EmbeddedBroker", ["Base", "SystemIO", "RecordFormat", "Settings", "Broker"]),
+        library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
 
         // Level 6: the REST interface.
         library(
             "AdminHTTP",
             [
-                "Base", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport", "Security",
+                "Base", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport",
+                "Security",
                 "Broker", "CMicrohttpd", "CConsole",
             ]),
 
@@ -185,17 +192,17 @@ let package = Package(
         executable(
             "dmq",
             [
-                "Base", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker",
+                "Base", "Names", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker",
                 "AdminHTTP", "CSQLite",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
             "dmq-dump-log",
-            ["Base", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"]),
+            ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"]),
         executable(
             "dmq-bench",
             [
-                "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
             ]),
@@ -211,7 +218,7 @@ let package = Package(
             name: "SimulationKit", dependencies: ["Base", "SystemIO", "RecordFormat"],
             path: "Tests/SimulationKit",
             swiftSettings: strict),
-        tests("BaseTests", ["Base"]),
+        tests("BaseTests", ["Base", "Names"]),
         tests("SystemIOTests", ["Base", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
         tests("RecordFormatTests", ["Base", "RecordFormat", "CAllocationCounter"]),
         tests("SettingsTests", ["Base", "Settings", "LogStorage"]),

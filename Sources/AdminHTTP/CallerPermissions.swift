@@ -5,16 +5,16 @@ internal import KafkaProtocol
 /// see everything.
 extension Call {
     /// The groups that the caller may describe.
-    func describable(groups: [String]) throws(RequestRefusal) -> Set<String> {
-        guard try node().hasAuthorizer, !groups.isEmpty else { return Set(groups) }
+    func describable(groups: [String]) throws(RequestRefusal) -> NameSet {
+        guard try node().hasAuthorizer, !groups.isEmpty else { return NameSet(groups) }
         let response = try ask(DescribeGroupsRequest(groups: groups), version: 5)
-        return Set(groups).subtracting(
+        return NameSet(groups).subtracting(
             response.groups.filter { $0.errorCode == .groupAuthorizationFailed }.map(\.groupID))
     }
 
     /// The topics that the caller may describe.
-    func describable(topics: some Sequence<String>) throws(RequestRefusal) -> Set<String> {
-        let names = Set(topics)
+    func describable(topics: some Sequence<String>) throws(RequestRefusal) -> NameSet {
+        let names = NameSet(topics)
         guard try node().hasAuthorizer, !names.isEmpty else { return names }
         let response = try ask(
             MetadataRequest(

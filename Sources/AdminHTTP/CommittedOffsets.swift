@@ -36,7 +36,7 @@ struct CommittedOffsets {
 
     /// Asks for the offsets of several groups, with one request to each broker. Groups whose coordinator does
     /// not answer are missing.
-    static func ask(of ids: [String], _ call: Call) throws(RequestRefusal) -> [String: [Entry]] {
+    static func ask(of ids: [String], _ call: Call) throws(RequestRefusal) -> NameDictionary<[Entry]> {
         if ids.isEmpty { return [:] }
         let own = try call.ask(request(ids), version: 9).groups
         let elsewhere = own.filter { $0.errorCode == .notCoordinator }.map(\.groupID)
@@ -45,12 +45,12 @@ struct CommittedOffsets {
             groups += try call.askOthers(request(elsewhere), version: 9).answers.flatMap(\.response.groups)
         }
         let known = groups.filter { $0.errorCode == .none }
-        let shown = try call.describable(topics: Set(known.flatMap(\.topics).map(\.name)))
-        return Dictionary(
+        let shown = try call.describable(topics: NameSet(known.flatMap(\.topics).map(\.name)))
+        return NameDictionary(
             known.map { ($0.groupID, entries($0, shown)) }, uniquingKeysWith: { first, _ in first })
     }
 
-    private static func entries(_ group: Group, _ shown: Set<String>) -> [Entry] {
+    private static func entries(_ group: Group, _ shown: NameSet) -> [Entry] {
         group.topics.filter { shown.contains($0.name) }.flatMap { topic in
             topic.partitions.filter { $0.errorCode == .none && $0.committedOffset.rawValue >= 0 }.map {
                 Entry(

@@ -67,7 +67,7 @@ struct GroupDescription {
         ) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
-        let topics = Set(found.members.flatMap(\.assignment.topicPartitions).map(\.topicName))
+        let topics = NameSet(found.members.flatMap(\.assignment.topicPartitions).map(\.topicName))
         if try call.describable(topics: topics) != topics {
             throw RequestRefusal(.topicAuthorizationFailed, nil, subject: "group \(id)")
         }

@@ -87,7 +87,7 @@ enum OffsetQuestion {
     private static func request(
         _ partitions: [TopicPartition], _ timestamp: Int64, replicaID: Int32
     ) -> ListOffsetsRequest {
-        let topics = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
+        let topics = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         return ListOffsetsRequest(
             replicaID: replicaID, isolationLevel: RecordEndpoints.committed,
             topics: topics.map { topic, partitions in

@@ -57,10 +57,17 @@ public struct ConfigurationsImage: Equatable, Sendable {
             if foreign[resource]?.isEmpty ?? false { foreign[resource] = nil }
             return nil
         }
-        let resource = ConfigurationResource(type, record.resourceName)
+        let name = type == .topic ? Self.topicName(record.resourceName) : record.resourceName
+        let resource = ConfigurationResource(type, name)
         values[resource, default: [:]][record.name] = record.value
         if values[resource]?.isEmpty ?? false { values[resource] = nil }
         return resource
+    }
+
+    /// Earlier releases accepted the Kelvin sign for the K in a topic's name and stored it. No other character
+    /// is equivalent to one that such a name may have.
+    private static func topicName(_ stored: String) -> String {
+        String(String.UnicodeScalarView(stored.unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }))
     }
 
     mutating func remove(_ resource: ConfigurationResource) { values[resource] = nil }
@@ -69,7 +76,7 @@ public struct ConfigurationsImage: Equatable, Sendable {
     func appendRecords(to records: inout [MetadataRecord]) {
         var all = values.map { ($0.key.type.rawValue, $0.key.name, $0.value) }
         all += foreign.map { ($0.key.type, $0.key.name, $0.value) }
-        for (type, name, settings) in all.sorted(by: { ($0.0, $0.1) < ($1.0, $1.1) }) {
+        for (type, name, settings) in all.sorted(by: { ($0.0, ExactName($0.1)) < ($1.0, ExactName($1.1)) }) {
             for (key, value) in settings.sorted(by: { $0.key < $1.key }) {
                 records.append(
                     .configuration(

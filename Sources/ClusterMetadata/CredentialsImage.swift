@@ -5,7 +5,7 @@ internal import Security
 
 /// Users with their SCRAM credentials, and delegation tokens.
 public struct CredentialsImage: Equatable, Sendable {
-    var delegationTokens: [String: DelegationTokenRecord] = [:]
+    var delegationTokens: NameDictionary<DelegationTokenRecord> = [:]
     private var scramCredentials: [ScramName: UserScramCredentialRecord] = [:]
     /// How many credentials have each shape.
     private var shapes: [ScramShape: Int] = [:]
@@ -17,7 +17,7 @@ public struct CredentialsImage: Equatable, Sendable {
         let mechanism: Int8
 
         static func < (left: ScramName, right: ScramName) -> Bool {
-            (left.user, left.mechanism) < (right.user, right.mechanism)
+            (ExactName(left.user), left.mechanism) < (ExactName(right.user), right.mechanism)
         }
     }
 
@@ -43,7 +43,7 @@ public struct CredentialsImage: Equatable, Sendable {
     public var allDelegationTokens: some Collection<DelegationTokenRecord> { delegationTokens.values }
     public var hasScramCredentials: Bool { !scramCredentials.isEmpty }
     /// Users with SCRAM credentials, sorted.
-    public var userNames: [String] { Set(scramCredentials.keys.map(\.user)).sorted() }
+    public var userNames: [String] { NameSet(scramCredentials.keys.map(\.user)).sorted() }
 
     /// Nil if no token has this ID.
     public func delegationToken(_ id: String) -> DelegationTokenRecord? { delegationTokens[id] }
@@ -86,10 +86,21 @@ public struct CredentialsImage: Equatable, Sendable {
     }
 
     mutating func remove(_ record: RemoveUserScramCredentialRecord) {
-        let name = ScramName(user: record.name, mechanism: record.mechanism)
-        guard let before = scramCredentials.removeValue(forKey: name) else { return }
+        guard let name = removedName(record), let before = scramCredentials.removeValue(forKey: name) else {
+            return
+        }
         forget(ScramShape(before))
         if name == firstName { firstName = scramCredentials.keys.min() }
+    }
+
+    /// The controller removes only credentials that exist. Earlier releases also found them by an equivalent
+    /// spelling, and a user that was removed like this must not come back when their log is replayed.
+    private func removedName(_ record: RemoveUserScramCredentialRecord) -> ScramName? {
+        let name = ScramName(user: record.name, mechanism: record.mechanism)
+        if scramCredentials[name] != nil { return name }
+        return scramCredentials.keys.filter {
+            $0.mechanism == name.mechanism && ExactName($0.user).wasSame(as: ExactName(name.user))
+        }.min()
     }
 
     private mutating func forget(_ shape: ScramShape) {

@@ -20,9 +20,9 @@ public struct ReplicaCount: Equatable, Sendable {
 /// All topics, by name and by ID.
 public struct TopicsImage: Equatable, Sendable {
     private var topics: [TopicID: TopicImage] = [:]
-    private var ids: [String: TopicID] = [:]
+    private var ids: NameDictionary<TopicID> = [:]
     /// Names with a `.` or a `_`, by the name that metrics give them, in which both look the same.
-    private var lookalikes: [String: [String]] = [:]
+    private var lookalikes: NameDictionary<[String]> = [:]
     /// Partitions of all topics together.
     public private(set) var partitionCount = 0
     /// By broker; none without replicas. Kept along, as each new topic is placed by it.

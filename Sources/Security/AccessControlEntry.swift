@@ -58,7 +58,9 @@ extension Principal {
 
     /// Reads `User:alice`; nil for text without a colon or a type.
     public init?(_ text: String) {
-        guard let colon = text.firstIndex(of: ":"), colon != text.startIndex else { return nil }
-        self.init(type: String(text[..<colon]), name: String(text[text.index(after: colon)...]))
+        // By scalars: a name that begins with a combining mark would make one Character with the colon.
+        let scalars = text.unicodeScalars
+        guard let colon = scalars.firstIndex(of: ":"), colon != scalars.startIndex else { return nil }
+        self.init(type: String(scalars[..<colon]), name: String(scalars[colon...].dropFirst()))
     }
 }

@@ -10,6 +10,9 @@ public import SystemIO
 ///    This holds for entries that allow.
 /// 4. Without an entry that allows it, an operation is denied; unless no entry is about the resource at all
 ///    and the policy allows everything then.
+///
+/// A client with a certificate may also have a `former` principal, see `PrincipalMapping`. Entries and super
+/// users count for both alike.
 public struct AccessControlList: Sendable {
     /// Which resources an entry is about.
     public typealias Pattern = AccessControlEntry.Pattern
@@ -67,30 +70,30 @@ public struct AccessControlList: Sendable {
     /// Whether `principal`, connected from `host`, may perform an operation on a resource.
     public func allows(
         _ operation: AccessOperation, on type: ResourceType, _ name: String, to principal: Principal,
-        from host: HostAddress, _ policy: AccessPolicy
+        former: Principal? = nil, from host: HostAddress, _ policy: AccessPolicy
     ) -> Bool {
         // Super users are looked for last: most requests are of others, and allowed.
-        ordinaryOperations(of: principal, from: host, on: type, name, policy).contains(operation)
-            || policy.superUsers.contains(principal)
+        ordinaryOperations(of: principal, former, from: host, on: type, name, policy).contains(operation)
+            || policy.isSuperUser(principal, former: former)
     }
 
     /// All operations that `principal`, connected from `host`, may perform on a resource.
     public func operations(
-        of principal: Principal, from host: HostAddress, on type: ResourceType, _ name: String,
-        _ policy: AccessPolicy
+        of principal: Principal, former: Principal? = nil, from host: HostAddress, on type: ResourceType,
+        _ name: String, _ policy: AccessPolicy
     ) -> AccessOperations {
-        policy.superUsers.contains(principal)
-            ? .all : ordinaryOperations(of: principal, from: host, on: type, name, policy)
+        policy.isSuperUser(principal, former: former)
+            ? .all : ordinaryOperations(of: principal, former, from: host, on: type, name, policy)
     }
 
     /// The same for principals that are no super users.
     private func ordinaryOperations(
-        of principal: Principal, from host: HostAddress, on type: ResourceType, _ name: String,
-        _ policy: AccessPolicy
+        of principal: Principal, _ former: Principal?, from host: HostAddress, on type: ResourceType,
+        _ name: String, _ policy: AccessPolicy
     ) -> AccessOperations {
         var allowed = AccessOperations.none
         var denied = AccessOperations.none
-        forEachRules(of: principal, on: type, name) { rules in
+        forEachRules(of: principal, former, on: type, name) { rules in
             let found = rules.sums(from: host)
             allowed.formUnion(found.allowed)
             denied.formUnion(found.denied)
@@ -102,9 +105,11 @@ public struct AccessControlList: Sendable {
     }
 
     private func forEachRules(
-        of principal: Principal, on type: ResourceType, _ name: String, _ body: (AccessRules) -> Void
+        of principal: Principal, _ former: Principal?, on type: ResourceType, _ name: String,
+        _ body: (AccessRules) -> Void
     ) {
         rules[Subject(principal: principal, type: type)]?.forEach(for: name, body)
+        if let former { rules[Subject(principal: former, type: type)]?.forEach(for: name, body) }
         if principal != .everyone {
             rules[Subject(principal: .everyone, type: type)]?.forEach(for: name, body)
         }
@@ -118,19 +123,20 @@ public struct AccessControlList: Sendable {
 
     /// Whether a principal may perform an operation on at least one resource of a type, existing or not.
     public func allowsAny(
-        _ operation: AccessOperation, _ type: ResourceType, to principal: Principal, from host: HostAddress,
-        _ policy: AccessPolicy
+        _ operation: AccessOperation, _ type: ResourceType, to principal: Principal,
+        former: Principal? = nil, from host: HostAddress, _ policy: AccessPolicy
     ) -> Bool {
-        if policy.superUsers.contains(principal) { return true }
+        if policy.isSuperUser(principal, former: former) { return true }
         if policy.allowsEveryoneWithoutEntries, shared[type]?[Pattern(type, Pattern.wildcard)] == nil {
             return true
         }
         var isAllowed = false
-        for subject in Set([principal, .everyone]) {
+        let subjects: Set = [principal, former ?? principal, .everyone]
+        for subject in subjects {
             rules[Subject(principal: subject, type: type)]?.forEachPattern(of: type) { pattern, rules in
                 isAllowed =
                     rules.sums(from: host).allowed.contains(operation)
-                    && !denies(operation, onAll: pattern, to: principal, from: host)
+                    && !denies(operation, onAll: pattern, to: subjects, from: host)
                 return !isAllowed
             }
             if isAllowed { return true }
@@ -140,10 +146,11 @@ public struct AccessControlList: Sendable {
 
     /// Whether an operation is denied on every resource of a pattern.
     private func denies(
-        _ operation: AccessOperation, onAll pattern: Pattern, to principal: Principal, from host: HostAddress
+        _ operation: AccessOperation, onAll pattern: Pattern, to subjects: Set<Principal>,
+        from host: HostAddress
     ) -> Bool {
         var isDenied = false
-        for subject in Set([principal, .everyone]) {
+        for subject in subjects {
             guard let table = rules[Subject(principal: subject, type: pattern.type)] else { continue }
             func look(_ rules: AccessRules) {
                 isDenied = isDenied || rules.sums(from: host).denied.contains(operation)

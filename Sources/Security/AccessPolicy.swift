@@ -10,6 +10,11 @@ public struct AccessPolicy: Hashable, Sendable {
         self.superUsers = superUsers
         self.allowsEveryoneWithoutEntries = allowsEveryoneWithoutEntries
     }
+
+    /// Whether a client is a super user by its principal, or by that of its certificate's former spelling.
+    public func isSuperUser(_ principal: Principal, former: Principal?) -> Bool {
+        superUsers.contains(principal) || former.map(superUsers.contains) ?? false
+    }
 }
 
 /// A decision with its reason.

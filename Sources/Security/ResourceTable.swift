@@ -10,7 +10,7 @@ struct ResourceTable: Sendable {
 
     /// Of the pattern `*`.
     private var wildcard: AccessRules?
-    private var literals: [String: AccessRules] = [:]
+    private var literals: NameDictionary<AccessRules> = [:]
     /// In the order of their bytes.
     private var prefixes: [Prefix] = []
 

@@ -117,7 +117,7 @@ public final class Connection: @unchecked Sendable {
     public var localAddress: SocketAddress? { isClosed ? nil : try? socket?.localAddress() }
 
     /// The subject of the certificate that the peer has shown, as in `CN=alice,O=Example`; nil without one.
-    public var peerSubject: String? { session?.peerSubject ?? socket?.peerSubject }
+    public var peerSubject: CertificateSubject? { session?.peerSubject ?? socket?.peerSubject }
 
     /// Whether both ends are in this process (`Socket.pair`).
     public let isWithinProcess: Bool

@@ -10,13 +10,13 @@ extension Sequence where Element == TopicPartition {
 /// Topics and partitions on the command line: `events`, `events:0,3`.
 struct PartitionChoice: CustomStringConvertible {
     /// The partitions of each topic; nil: all of them.
-    let topics: [String: Set<Int32>?]
+    let topics: NameDictionary<Set<Int32>?>
 
     /// - Parameters:
     ///   - texts: empty for all topics.
     ///   - option: for the message about a wrong text.
     init(_ texts: [String], option: String = "--topic") throws(CommandLineError) {
-        var topics: [String: Set<Int32>?] = [:]
+        var topics: NameDictionary<Set<Int32>?> = [:]
         for text in texts {
             let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
             let name = String(parts[0])

@@ -25,7 +25,7 @@ struct Unavailable {
 
     /// One line for each reason, with all of its partitions.
     var lines: [String] {
-        var places: [String: Int] = [:]
+        var places: NameDictionary<Int> = [:]
         var groups: [(reason: String, partitions: [TopicPartition])] = []
         for partition in errors.keys.inOrder() {
             guard let error = errors[partition] else { continue }

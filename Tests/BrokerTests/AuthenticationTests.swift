@@ -35,7 +35,7 @@ struct AuthenticationTests {
     /// A connection in a phase.
     private static func machine(_ phase: Machine.Phase) throws -> Machine {
         let machine = Machine(listener())
-        let users = ["alice": "wonder"]
+        let users: NameDictionary = ["alice": "wonder"]
         func begin(_ version: Int16) {
             _ = machine.begin("PLAIN", version: version, now: 0) { _, _ in PlainServer(passwords: users) }
         }

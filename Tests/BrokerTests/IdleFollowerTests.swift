@@ -1,7 +1,9 @@
+import ClusterMetadata
 import KafkaProtocol
 import LogStorage
 import RecordFormat
 import Replication
+import Security
 import SimulationKit
 import Testing
 
@@ -14,8 +16,8 @@ private final class FollowedBroker {
     private let client: BrokerClient
     private var session: (id: Int32, epoch: Int32) = (0, 0)
 
-    init(inSync: [Int32] = [1, 2]) throws {
-        fixture = try LaneFixture()
+    init(inSync: [Int32] = [1, 2], _ settings: [(key: String, value: String)] = []) throws {
+        fixture = try LaneFixture(settings)
         port = try fixture.listen()
         try fixture.broker?.attach()
         client = try BrokerClient(port: port)
@@ -86,8 +88,8 @@ private final class FollowedBroker {
 @Suite("Fetches of followers without news")
 struct IdleFollowerTests {
     /// A follower with everything, whose fetch waits although its time is up.
-    private func idle() throws -> FollowedBroker {
-        let broker = try FollowedBroker()
+    private func idle(_ settings: [(key: String, value: String)] = []) throws -> FollowedBroker {
+        let broker = try FollowedBroker(settings)
         try broker.poll([(0, 0)])
         broker.fixture.advance(milliseconds: 500)
         #expect(try broker.news().count == 1)
@@ -170,5 +172,17 @@ struct IdleFollowerTests {
         let broker = try idle()
         try broker.askAtOnce(1)
         #expect(try broker.news().isEmpty)
+    }
+
+    @Test("a client that poses as a follower does not end the follower's wait")
+    func withoutPermission() throws {
+        let broker = try idle(TestNode.authorizer() + [("allow.everyone.if.no.acl.found", "true")])
+        let cluster = AccessControlEntry.Pattern(.cluster, ResourceType.clusterName)
+        let denial = AccessControlEntry(.anonymous, isDenial: true, .clusterAction, on: cluster)
+        var image = MetadataImage()
+        try image.apply(.accessControlEntry(denial.record(id: .zero)))
+        broker.fixture.core.begin(image)
+        try broker.askAtOnce(1)
+        #expect(broker.responseCount == 2)
     }
 }

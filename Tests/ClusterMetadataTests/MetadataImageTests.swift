@@ -66,8 +66,8 @@ struct MetadataImageTests {
             }
             let coordination = CoordinationDelta(from: before.coordination, to: image.coordination)
             #expect(coordination.sessions.isSubset(of: delta.coordination.sessions))
-            #expect(coordination.leases.isSubset(of: delta.coordination.leases))
-            #expect(coordination.keys.isSubset(of: delta.coordination.keys))
+            #expect(delta.coordination.leases.isSuperset(of: coordination.leases))
+            #expect(delta.coordination.keys.isSuperset(of: coordination.keys))
             for broker in Int32(1)...6 where before.brokers[broker] != image.brokers[broker] {
                 #expect(delta.changedBrokers.contains(broker))
             }

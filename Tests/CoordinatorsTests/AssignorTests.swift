@@ -7,7 +7,7 @@ import Testing
 @Suite struct AssignorTests {
     /// A cluster and a group, from a seed.
     private struct Case {
-        var topics: [String: GroupTopic] = [:]
+        var topics: NameDictionary<GroupTopic> = [:]
         var members: [ConsumerMember] = []
         var targets: [String: PartitionSet] = [:]
 

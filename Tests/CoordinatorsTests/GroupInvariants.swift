@@ -20,10 +20,12 @@ extension ClassicGroup {
         if all.contains(where: { members.place(of: $0.id).map { members[$0].id } != members[$0.id]?.id }) {
             return "members not found by their IDs"
         }
-        if !pendingSyncs.isSubset(of: all.map(\.id)) { return "syncs of strangers are waited for" }
+        if !Set(pendingSyncs).isSubset(of: all.map(\.id)) { return "syncs of strangers are waited for" }
         if pendingJoins.keys.contains(where: members.contains) { return "a member is to join" }
         let statics = all.compactMap { member in member.instanceID.map { ($0, member.id) } }
-        if Dictionary(statics, uniquingKeysWith: { $1 }) != staticMembers { return "static members differ" }
+        if NameDictionary(statics, uniquingKeysWith: { $1 }) != staticMembers {
+            return "static members differ"
+        }
         if statics.count != staticMembers.count { return "two members of one instance ID" }
         if !all.isEmpty && leaderID.map(members.contains) != true { return "the leader is no member" }
         if all.isEmpty && leaderID != nil { return "a leader of nobody" }

@@ -152,4 +152,14 @@ import Testing
         #expect(lost.join?.errorCode == .unknownMemberID)
         #expect(node.ask(.join(ids[0], session: 1_000_000)).join?.members.count == 1)
     }
+
+    @Test("equivalent spellings of a protocol or its type are different ones")
+    func spellings() throws {
+        let node = try GroupNode()
+        node.ask(.join(instance: "a", type: "K", protocols: ["K"]))
+        for (type, name) in [("\u{212A}", "K"), ("K", "\u{212A}")] {
+            let reply = node.ask(.join(instance: "b", type: type, protocols: [name]))
+            #expect(reply.join?.errorCode == .inconsistentGroupProtocol)
+        }
+    }
 }

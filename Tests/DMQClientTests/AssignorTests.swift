@@ -7,7 +7,7 @@ import Testing
 @Suite("Assignors of classic groups")
 struct AssignorTests {
     private func member(_ id: String, instance: String? = nil, _ topics: String...) -> GroupSubscriber {
-        GroupSubscriber(id: id, instanceID: instance, topics: Set(topics))
+        GroupSubscriber(id: id, instanceID: instance, topics: NameSet(topics))
     }
 
     private func places(_ texts: String...) -> Set<TopicPartition> {
@@ -92,10 +92,10 @@ struct AssignorTests {
             var generator = SeededGenerator(seed: seed)
             func draw(_ limit: UInt64) -> Int { Int(generator.next() % limit) }
             let topics = (0...draw(4)).map { "t\($0)" }
-            let counts = Dictionary(uniqueKeysWithValues: topics.map { ($0, draw(12)) })
+            let counts = NameDictionary(uniqueKeysWithValues: topics.map { ($0, draw(12)) })
             let members = (0...draw(6)).map { number in
                 var member = GroupSubscriber(
-                    id: "m\(number)", topics: Set(topics.filter { _ in draw(3) > 0 }))
+                    id: "m\(number)", topics: NameSet(topics.filter { _ in draw(3) > 0 }))
                 for topic in topics where draw(2) == 0 {
                     member.owned.insert(TopicPartition(topic: topic, partition: Int32(draw(14))))
                 }

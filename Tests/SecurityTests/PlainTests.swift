@@ -4,7 +4,7 @@ import Testing
 
 @Suite("PLAIN and its users")
 struct PlainTests {
-    private static let users = ["alice": "wonder", "bob": ""]
+    private static let users: NameDictionary = ["alice": "wonder", "bob": ""]
 
     private static func logIn(_ text: String) throws(SaslFailure) -> SaslStep {
         var server = PlainServer(passwords: users)

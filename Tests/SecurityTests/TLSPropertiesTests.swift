@@ -81,12 +81,14 @@ struct TLSPropertiesTests {
             ("", "CN=a", "CN=a"),
         ])
     func principals(rules: String, subject: String, name: String) throws {
-        #expect(try PrincipalMapping(rules).name(for: subject) == name)
+        let found = try PrincipalMapping(rules).principals(for: .init(name: subject, formerName: subject))
+        #expect(found?.current.name == name)
     }
 
     @Test("a subject without a rule has no name, and rules that cannot be read are refused")
     func noPrincipal() throws {
-        #expect(try PrincipalMapping("RULE:^CN=a$/b/").name(for: "CN=ab") == nil)
+        let subject = CertificateSubject(name: "CN=ab", formerName: "CN=ab")
+        #expect(try PrincipalMapping("RULE:^CN=a$/b/").principals(for: subject) == nil)
         for text in ["RULE:a/b", "RULE:(/b/", "rule:a/b/", "DEFAULT DEFAULT", "RULE:a/b/X"] {
             #expect(throws: PrincipalMapping.Malformed.self, "\(text)") { _ = try PrincipalMapping(text) }
         }

@@ -36,60 +36,68 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("CShims", level: 0, []),
     ModuleRule("CConsole", level: 0, []),
     ModuleRule("Base", level: 0, [], system: ["Synchronization"]),
+    ModuleRule("Names", level: 0, []),
     ModuleRule(
         "SystemIO", level: 1, ["Base", "CLiburing", "CLinux", "COpenSSL", "CShims"],
         system: ["Glibc", "Synchronization"]),
-    ModuleRule("RecordFormat", level: 1, ["Base", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
+    ModuleRule("RecordFormat", level: 1, ["Base", "Names", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
     ModuleRule("Settings", level: 1, ["Base"]),
-    ModuleRule("LogStorage", level: 2, ["Base", "SystemIO", "RecordFormat"], system: ["Synchronization"]),
+    ModuleRule(
+        "LogStorage", level: 2, ["Base", "Names", "SystemIO", "RecordFormat"], system: ["Synchronization"]),
     ModuleRule("Transport", level: 2, ["Base", "SystemIO"], system: ["Synchronization"]),
-    ModuleRule("Security", level: 2, ["Base", "SystemIO", "COpenSSL", "CCurl"]),
+    ModuleRule("Security", level: 2, ["Base", "Names", "SystemIO", "COpenSSL", "CCurl"]),
     ModuleRule("RaftConsensus", level: 2, ["Base"]),
-    ModuleRule("KafkaProtocol", level: 2, ["Base", "RecordFormat"]),
-    ModuleRule("ClusterMetadata", level: 3, ["Base", "RecordFormat", "KafkaProtocol", "Security"]),
-    ModuleRule("Replication", level: 3, ["Base", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule("KafkaProtocol", level: 2, ["Base", "Names", "RecordFormat"]),
+    ModuleRule("ClusterMetadata", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
+    ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
         "RaftController", level: 4,
         [
-            "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
+            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+            "ClusterMetadata",
             "RaftConsensus",
         ]),
-    ModuleRule("Coordinators", level: 4, ["Base", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
     ModuleRule(
         "Broker", level: 5,
         [
-            "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+            "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
         [
-            "Base", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport", "Security",
+            "Base", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport", "Security",
             "Broker", "CMicrohttpd", "CConsole",
         ], system: ["Synchronization"]),
     ModuleRule(
         "dmq", level: 7,
         [
-            "Base", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker", "AdminHTTP",
+            "Base", "Names", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker",
+            "AdminHTTP",
             "CSQLite",
         ],
         system: ["Foundation", "Synchronization"]),
-    ModuleRule("NodeLinks", level: 3, ["Base", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
+    ModuleRule(
+        "NodeLinks", level: 3, ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
     ModuleRule(
         "DMQClient", level: 4,
-        ["Base", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks"],
+        ["Base", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks"],
         system: ["FoundationEssentials", "Synchronization"]),
-    ModuleRule("EmbeddedBroker", level: 6, ["Base", "SystemIO", "RecordFormat", "Settings", "Broker"]),
+    ModuleRule(
+        "EmbeddedBroker", level: 6, ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
     ModuleRule(
         "dmq-dump-log", level: 7,
-        ["Base", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"],
+        ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"],
         system: ["Foundation", "Synchronization"]),
     ModuleRule(
         "dmq-bench", level: 7,
         [
-            "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
+            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+            "ClusterMetadata",
             "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
         ],
         system: ["Foundation", "Synchronization"]),
@@ -98,7 +106,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "SimulationKit", level: 3, ["Base", "SystemIO", "RecordFormat", "LogStorage"],
         system: ["Glibc", "Synchronization"]),
-    ModuleRule("BaseTests", level: testLevel, ["Base"], system: testing),
+    ModuleRule("BaseTests", level: testLevel, ["Base", "Names"], system: testing),
     ModuleRule(
         "SystemIOTests", level: testLevel,
         ["Base", "SystemIO", "SimulationKit", "CShims", "CLinux", "CAllocationCounter"],

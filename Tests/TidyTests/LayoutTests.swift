@@ -13,7 +13,9 @@ func deadFileFaults(_ files: [ProjectFile]) -> [Fault] {
         words.append(
             (file.path, Set(code.split { !($0.isLetter || $0.isNumber || $0 == "_") }.map { Substring($0) })))
     }
-    return files.filter { $0.path.hasPrefix("Sources/") && $0.name != "main.swift" }.compactMap { file in
+    let withoutDeclarations = ["main.swift", "NamesImport.swift"]
+    let sources = files.filter { $0.path.hasPrefix("Sources/") && !withoutDeclarations.contains($0.name) }
+    return sources.compactMap { file in
         let code = file.code.joined(separator: "\n")
         let names = Set(code.matches(of: declaration).map(\.name))
         let isAlive = words.contains { $0.path != file.path && !$0.words.isDisjoint(with: names) }

@@ -166,7 +166,7 @@ struct TLSTests {
         let (keys, foreign) = (try keys.get(), try TestKeys.foreign.get())
         var subjects: [String?] = []
         let handler = ScriptedHandler()
-        handler.opened = { subjects.append($0.peerSubject) }
+        handler.opened = { subjects.append($0.peerSubject?.name) }
         let server = try HandTurnedServer(
             .epoll, tls: try keys.server(.required, versions: version...version), handler)
         #expect(try outcome(server, try keys.security(keys.client)) == nil)

@@ -79,7 +79,7 @@ enum GroupEndpoints {
         let elsewhere = known.flatMap(\.response.groups)
         let shown = try call.describable(groups: elsewhere.map(\.groupID))
         // A group that is moving between brokers may be listed by both.
-        let groups = Dictionary(
+        let groups = NameDictionary(
             (response.groups + elsewhere.filter { shown.contains($0.groupID) }).map { ($0.groupID, $0) },
             uniquingKeysWith: { first, _ in first })
         return (groups.values.sorted { $0.groupID < $1.groupID }, missing.sorted())

@@ -178,7 +178,7 @@ enum GroupOffsetEndpoints {
             throw error
         }
         if group.members.isEmpty { return nil }
-        let names = Set(group.members.map { "\($0.clientID) (\($0.host))" }).sorted()
+        let names = NameSet(group.members.map { "\($0.clientID) (\($0.host))" }).sorted()
         let shown = names.prefix(3).joined(separator: ", ") + (names.count > 3 ? ", ..." : "")
         return "The group has members, which would overwrite the offsets. Stop them first: \(shown)."
     }
@@ -230,7 +230,7 @@ enum GroupOffsetEndpoints {
     private static func commit(
         _ changes: [Change], _ id: String, _ call: Call
     ) throws(RequestRefusal) {
-        let topics = Dictionary(grouping: changes, by: \.place.topic).sorted { $0.key < $1.key }
+        let topics = NameDictionary(grouping: changes, by: \.place.topic).sorted { $0.key < $1.key }
         let request = OffsetCommitRequest(
             groupID: id, generationIDOrMemberEpoch: -1,
             topics: topics.map { topic, changes in

@@ -164,9 +164,9 @@ enum LagEndpoints {
                 }
             }
         }
-        var descriptions: [String: GroupDescription] = [:]
-        for group in Set(found.map(\.group)) { descriptions[group] = try? GroupDescription(group, call) }
-        let counts = Dictionary(grouping: found, by: \.group).mapValues(\.count)
+        var descriptions: NameDictionary<GroupDescription> = [:]
+        for group in NameSet(found.map(\.group)) { descriptions[group] = try? GroupDescription(group, call) }
+        let counts = NameDictionary(grouping: found, by: \.group).mapValues(\.count)
         return HTTPAnswer.json { json in
             json.array("groups") { json in
                 for group in groups {

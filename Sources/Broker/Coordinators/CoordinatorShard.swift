@@ -167,7 +167,11 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     }
 
     private func appendFinished(_ error: ReplicaError?) {
-        guard let error else { return runtime.advance() }
+        guard let error else {
+            runtime.advance()
+            // The next proof of leadership may be due.
+            return arm()
+        }
         guard runtime.stage == .active, !isOver else { return }
         core.logger.log(
             .error, "records of a coordinator lost, it is loaded again",

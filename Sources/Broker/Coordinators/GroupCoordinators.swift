@@ -49,7 +49,7 @@ final class GroupCoordinators: @unchecked Sendable {
 
     /// Topics were created, deleted or extended.
     /// - Parameter deleted: the names of deleted topics, which new topics may have taken since.
-    func topicsChanged(_ names: Set<String>, deleted: Set<String>) {
+    func topicsChanged(_ names: NameSet, deleted: NameSet) {
         surroundings.noteChange()
         for machine in shards.machines { machine.topicsChanged(names) }
         if !deleted.isEmpty { shards.submitToAll(.forgetTopics(deleted)) }

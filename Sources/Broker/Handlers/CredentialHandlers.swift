@@ -49,7 +49,7 @@ enum CredentialHandlers {
         let known = context.core.metadata.credentials
         let asked = request.users?.map(\.name) ?? []
         let names = asked.isEmpty ? known.userNames : asked
-        let counts = Dictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
+        let counts = NameDictionary(names.map { ($0, 1) }, uniquingKeysWith: +)
         return DescribeUserScramCredentialsResponse(
             results: counts.keys.sorted().map { name in
                 if counts[name] != 1 {
@@ -79,7 +79,7 @@ enum CredentialHandlers {
             switch answer.result {
             case .success(let outcomes): respond(outcomes.map { ($0.user, $0.refusal) }, context)
             case .failure(let refusal):
-                let names = Set(request.deletions.map(\.name) + request.upsertions.map(\.name))
+                let names = NameSet(request.deletions.map(\.name) + request.upsertions.map(\.name))
                 respond(names.sorted().map { ($0, refusal) }, context)
             }
         }

@@ -11,7 +11,7 @@ internal import Settings
 /// | --- | --- |
 /// | create | a user for itself, or for another with the permission `CreateTokens` on that user (KIP-373) |
 /// | renew, expire | the owner and the renewers of the token |
-/// | describe | the same, and users with `Describe` on the token or `DescribeTokens` on its owner |
+/// | describe | the same, its requester, users with `Describe` on it or `DescribeTokens` on its owner |
 ///
 /// All need a connection that has authenticated, and not with a delegation token.
 enum DelegationTokenHandlers {
@@ -71,7 +71,8 @@ enum DelegationTokenHandlers {
         let requester = context.caller.principal
         var owner = requester
         if let name = request.ownerPrincipalName, !name.isEmpty {
-            owner = Principal(type: request.ownerPrincipalType ?? Principal.userType, name: name)
+            let named = Principal(type: request.ownerPrincipalType ?? Principal.userType, name: name)
+            if named != context.caller.formerPrincipal { owner = named }
         }
         var answer = CreateDelegationTokenResponse(
             principalType: owner.type, principalName: owner.name, issueTimestampMilliseconds: noTimestamp,
@@ -94,10 +95,11 @@ enum DelegationTokenHandlers {
             answer.errorCode = error.code
             return context.respond(answer)
         }
-        let command = CreateDelegationToken(
+        var command = CreateDelegationToken(
             owner: owner, requester: requester,
             renewers: request.renewers.map { Principal(type: $0.principalType, name: $0.principalName) },
             milliseconds: request.maxLifetimeMilliseconds, terms: terms(context))
+        if owner == requester { command.formerOwner = context.caller.formerPrincipal }
         context.submit(command) { [answer] in
             var answer = answer
             switch $0.result {
@@ -134,7 +136,8 @@ enum DelegationTokenHandlers {
             context.note("delegation token not changed", error)
             return respond(error.code, noTimestamp)
         }
-        let command = MoveDelegationTokenEnd(tokenID: tokenID, user: context.caller.principal, change)
+        var command = MoveDelegationTokenEnd(tokenID: tokenID, user: context.caller.principal, change)
+        command.formerUser = context.caller.formerPrincipal
         context.submit(command) {
             switch $0.result {
             case .success(let end):
@@ -157,12 +160,14 @@ enum DelegationTokenHandlers {
             context.note("delegation tokens not described", error)
             return context.respond(DescribeDelegationTokenResponse(errorCode: error.code))
         }
-        let owners = request.owners.map { Set($0.map { "\($0.principalType):\($0.principalName)" }) }
-        let caller = context.caller.principal.description
+        let owners = request.owners.map { NameSet($0.map { "\($0.principalType):\($0.principalName)" }) }
+        let own = NameSet(
+            [context.caller.principal, context.caller.formerPrincipal].compactMap { $0?.description })
         let tokens = context.core.metadata.credentials.allDelegationTokens.filter { token in
-            let users = [token.owner] + token.renewers
-            if let owners, !users.contains(where: owners.contains) { return false }
-            return users.contains(caller)
+            let formerOwner = OtherPrincipalField.read(token.unknownTaggedFields)?.description
+            let users = [token.owner, formerOwner ?? token.owner, token.requester] + token.renewers
+            if let owners, owners.isDisjoint(with: users) { return false }
+            return !own.isDisjoint(with: users)
                 || context.allows(.describe, .delegationToken, token.tokenID, isNoted: false)
                 || context.allows(.describeTokens, .user, token.owner, isNoted: false)
         }

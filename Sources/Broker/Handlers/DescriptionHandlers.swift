@@ -36,7 +36,7 @@ enum DescriptionHandlers {
                     topics: request.topics.map { DescribedTopic(errorCode: .invalidRequest, name: $0.name) }))
         }
         let topics = context.core.metadata.topics
-        var names = Set(request.topics.map(\.name)).sorted()
+        var names = NameSet(request.topics.map(\.name)).sorted()
         if request.topics.isEmpty { names = topics.sortedByName.map(\.name) }
         if let cursor = request.cursor { names.removeAll { $0 < cursor.topicName } }
         let allowed = context.allowed(.describe, .topic, names, isNoted: !request.topics.isEmpty)

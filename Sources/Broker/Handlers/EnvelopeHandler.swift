@@ -1,5 +1,6 @@
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Security
 internal import SystemIO
 
 /// Envelope: a client's request that another node has forwarded, because this node's controller is active
@@ -30,7 +31,7 @@ enum EnvelopeHandler {
             }
             // A node that starts does not know the access control entries yet. The other one tries again.
             if !context.broker.hasBegun, let policy = context.broker.accessPolicy,
-                !policy.superUsers.contains(caller.principal)
+                !policy.isSuperUser(caller.principal, former: caller.formerPrincipal)
             {
                 return context.respond(EnvelopeResponse(errorCode: .notController))
             }

@@ -65,7 +65,7 @@ enum FetchHandler {
             waitMilliseconds: Int64(request.maxWaitMilliseconds),
             isIncremental: session != nil && request.sessionEpoch != initialEpoch)
         if let replica, request.sessionEpoch == finalEpoch,
-            request.partitions.contains(where: { $0.maxBytes > 0 })
+            request.partitions.contains(where: { $0.maxBytes > 0 }), isFromBroker(context)
         {
             context.broker.endIdleFetches(of: replica.nodeID)
         }
@@ -84,6 +84,11 @@ enum FetchHandler {
         return FetchingReplica(
             nodeID: request.replicaID, brokerEpoch: request.replicaEpoch, requestNumber: request.requestNumber
         )
+    }
+
+    /// Any client can name a replica ID. The denial is logged where the partitions are refused.
+    private static func isFromBroker(_ context: RequestContext) -> Bool {
+        context.allowsOnCluster(.clusterAction, isNoted: false)
     }
 
     /// Nil unless the consumer names its rack, and replicas are chosen by it.
@@ -108,7 +113,7 @@ enum FetchHandler {
             guard epoch == initialEpoch, !request.partitions.isEmpty,
                 let made = sessions.make(
                     partCount: request.partitions.count, usesTopicIDs: usesTopicIDs,
-                    isPrivileged: replica != nil, now: now
+                    isPrivileged: replica != nil && isFromBroker(context), now: now
                 )
             else { return nil }
             session = made

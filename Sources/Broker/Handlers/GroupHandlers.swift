@@ -84,7 +84,7 @@ enum GroupHandlers {
 
     private static func heartbeat(_ request: ConsumerGroupHeartbeatRequest, _ context: RequestContext) {
         let question = GroupRequest.consumerHeartbeat(request, context.groupCaller)
-        let topics = Set(request.subscribedTopicNames ?? [])
+        let topics = NameSet(request.subscribedTopicNames ?? [])
         if context.allows(.read, .group, request.groupID, isNoted: false),
             !topics.allSatisfy({ context.allows(.describe, .topic, $0) })
         {
@@ -142,7 +142,7 @@ enum GroupHandlers {
         let topics = group.members.flatMap {
             $0.assignment.topicPartitions + $0.targetAssignment.topicPartitions
         }
-        return Set(topics.map(\.topicName)).allSatisfy { context.allows(.describe, .topic, $0) }
+        return NameSet(topics.map(\.topicName)).allSatisfy { context.allows(.describe, .topic, $0) }
     }
 
     private static func list(_ request: ListGroupsRequest, _ context: RequestContext) {

@@ -87,7 +87,7 @@ enum LogDirectoryHandlers {
         } catch {
             return refuse(path, "\(error)", context)
         }
-        let byTopic = Dictionary(grouping: replicas, by: \.partition.topic)
+        let byTopic = NameDictionary(grouping: replicas, by: \.partition.topic)
         return DirectoryAnswer(
             logDir: path,
             topics: byTopic.sorted { $0.key < $1.key }.map { topic, replicas in

@@ -88,7 +88,7 @@ enum MetadataHandler {
             ? .all : context.allowed(.create, .topic, absent)
         let missing = absent.filter(mayCreate.contains)
         let refused = absent.filter { !mayCreate.contains($0) }
-        let denials = Dictionary(
+        let denials = NameDictionary(
             uniqueKeysWithValues: refused.map { ($0, ErrorCode.topicAuthorizationFailed) })
         if missing.isEmpty {
             return respond(request, context, asked.map { describe($0, request, context, allowed, denials) })
@@ -112,8 +112,8 @@ enum MetadataHandler {
     private static func note(
         _ result: Result<[CreateTopics.TopicOutcome], CommandRefusal>, _ names: [String],
         _ context: RequestContext
-    ) -> [String: ErrorCode] {
-        var errors: [String: ErrorCode] = [:]
+    ) -> NameDictionary<ErrorCode> {
+        var errors: NameDictionary<ErrorCode> = [:]
         func refused(_ name: String, _ refusal: CommandRefusal) {
             if refusal.code == .topicAlreadyExists { return }
             errors[name] = refusal.code
@@ -164,7 +164,7 @@ enum MetadataHandler {
     private static func withoutTwins(
         _ asked: [MetadataRequest.MetadataRequestTopic]
     ) -> [MetadataRequest.MetadataRequestTopic] {
-        var names: Set<String> = []
+        var names: NameSet = []
         var ids: Set<TopicID> = []
         return asked.filter { topic in
             if topic.topicID == .none, let name = topic.name { return names.insert(name).inserted }
@@ -190,7 +190,7 @@ enum MetadataHandler {
 
     private static func describe(
         _ asked: MetadataRequest.MetadataRequestTopic, _ request: MetadataRequest,
-        _ context: RequestContext, _ allowed: AllowedNames, _ errors: [String: ErrorCode]
+        _ context: RequestContext, _ allowed: AllowedNames, _ errors: NameDictionary<ErrorCode>
     ) -> MetadataResponse.MetadataResponseTopic {
         let topics = context.core.metadata.topics
         let known = asked.topicID == .none ? asked.name : topics[asked.topicID]?.name

@@ -193,18 +193,20 @@ enum TopicHandlers {
 
     /// The answer for a topic that the caller may not delete; nil if it may. A topic that it may not even
     /// describe is not named, and might not exist.
+    ///
+    /// The controller may already have a topic that this lane does not know. So it gets only topics whose names
+    /// have been checked, and this lane answers for all others.
     private static func denial(of topic: TopicReference, _ context: RequestContext) -> Deleted? {
-        if !context.broker.isAuthorizing || context.allowsOnCluster(.delete, isNoted: false) {
-            return nil
-        }
+        if context.allowsOnCluster(.delete, isNoted: false) { return nil }
         let topics = context.core.metadata.topics
-        let name = topic.name ?? topics[topic.id]?.name
-        // The controller answers for IDs that no topic has.
-        guard let name else { return nil }
+        guard let name = topic.name ?? topics[topic.id]?.name else {
+            return failed(nil, topic.id, topic.absence, context)
+        }
         let mayDescribe = context.allows(.describe, .topic, name, isNoted: false)
-        if mayDescribe && topics[name] == nil || context.allows(.delete, .topic, name) { return nil }
+        let isAbsent = mayDescribe && topics[name] == nil
+        if context.allows(.delete, .topic, name, isNoted: !isAbsent) { return nil }
         let isKnown = topic.name != nil || mayDescribe
-        return failed(isKnown ? name : nil, topic.id, denied, context)
+        return failed(isKnown ? name : nil, topic.id, isAbsent ? topic.absence : denied, context)
     }
 
     private static func deleted(

@@ -230,7 +230,7 @@ final class BrokerLane: @unchecked Sendable {
             var settings: ReplicaSettings?
             for number in change.partitions { apply(topic, number, &settings) }
         }
-        let deleted = Set(delta.deletedTopics.values.map(\.name))
+        let deleted = NameSet(delta.deletedTopics.values.map(\.name))
         let names = deleted.union(delta.topics.keys.compactMap { metadata.topics[$0]?.name })
         if !names.isEmpty { groups.topicsChanged(names, deleted: deleted) }
         for resource in resources where resource.type == .topic {

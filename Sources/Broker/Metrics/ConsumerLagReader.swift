@@ -105,7 +105,7 @@ final class ConsumerLagReader: @unchecked Sendable {
         let asked = Dictionary(grouping: numbers) { question.positions[$0].partition }
         let request = ListOffsetsRequest(
             replicaID: -1, isolationLevel: 1,
-            topics: Dictionary(grouping: asked.keys, by: \.topic).map { topic, partitions in
+            topics: NameDictionary(grouping: asked.keys, by: \.topic).map { topic, partitions in
                 .init(
                     name: topic,
                     partitions: partitions.map { partition in

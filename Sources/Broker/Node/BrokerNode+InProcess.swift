@@ -59,7 +59,8 @@ extension BrokerNode {
     /// - Returns: an end that blocks. The other comes to its end when the node stops, or where there may be
     ///   no more connections.
     public func connect(
-        listener name: String, local: SocketAddress, peer: SocketAddress, peerSubject: String? = nil
+        listener name: String, local: SocketAddress, peer: SocketAddress,
+        peerSubject: CertificateSubject? = nil
     ) throws(IOError) -> Socket {
         let ends = try Socket.pair(local: local, peer: peer, peerSubject: peerSubject)
         let listener = listeners.first { $0.name == name } ?? listeners.first

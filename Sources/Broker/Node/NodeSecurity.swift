@@ -93,7 +93,7 @@ struct NodeSecurityReader {
                     "listener \(name) has no SASL mechanism; set sasl.enabled.mechanisms to some of"
                         + " \(Self.served)"))
         }
-        var users: [String: String] = [:]
+        var users: NameDictionary<String> = [:]
         if mechanisms.contains(.plain) {
             users = configuration(name, .plain)?.users ?? [:]
             if users.isEmpty, errors.isEmpty {

@@ -75,7 +75,7 @@ extension PeerLinks {
 extension [TopicPartition] {
     /// The numbers of the partitions by topic, both in ascending order of names and of the list.
     fileprivate var byTopic: [(topic: String, numbers: [Int32])] {
-        Dictionary(grouping: self, by: \.topic).sorted { $0.key < $1.key }
+        NameDictionary(grouping: self, by: \.topic).sorted { $0.key < $1.key }
             .map { (topic: $0.key, numbers: $0.value.map(\.partition)) }
     }
 }

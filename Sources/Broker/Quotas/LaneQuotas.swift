@@ -56,9 +56,9 @@ final class LaneQuotas {
         if let found = known[client] { return found }
         if known.count >= Self.knownCount { known.removeAll(keepingCapacity: true) }
         func quota(_ kind: QuotaKind) -> Quota? {
-            guard let limit = rules.limit(kind, user: client.user, clientID: client.clientID) else {
-                return nil
-            }
+            let found = rules.limit(
+                kind, user: client.user, formerUser: caller.formerPrincipal?.name, clientID: client.clientID)
+            guard let limit = found else { return nil }
             // A percentage of a second is so many nanoseconds.
             let perSecond = kind == .request ? limit.perSecond * 1e7 : limit.perSecond
             return Quota(perSecond: perSecond, meter: meters.meter(kind, limit.scope, now: now))

@@ -36,7 +36,10 @@ final class MutationQuotas {
 
     /// Nil: nothing is counted.
     func quota(of caller: Caller) -> Quota? {
-        rules.limit(.mutation, user: caller.principal.name, clientID: caller.clientID).map {
+        rules.limit(
+            .mutation, user: caller.principal.name, formerUser: caller.formerPrincipal?.name,
+            clientID: caller.clientID
+        ).map {
             Quota(scope: $0.scope, perSecond: $0.perSecond)
         }
     }

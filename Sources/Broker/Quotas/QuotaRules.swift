@@ -45,15 +45,17 @@ struct QuotaRules: Sendable {
     /// | 6 | default | - | the user's clients |
     /// | 7 | - | its own | all clients of that ID |
     /// | 8 | - | default | the same |
+    ///
+    /// - Parameter formerUser: see `Caller.formerPrincipal`; its quotas come before those of the default user.
     func limit(
-        _ kind: QuotaKind, user: String, clientID: String
+        _ kind: QuotaKind, user: String, formerUser: String? = nil, clientID: String
     ) -> (perSecond: Double, scope: QuotaScope)? {
         guard has(kind) else { return nil }
         func value(_ entity: ClientQuotaEntity) -> Double? { image[entity][kind.rawValue] }
         func only(_ type: String, _ name: String?) -> ClientQuotaEntity {
             ClientQuotaEntity([ClientQuotaEntity.Part(type: type, name: name)])
         }
-        for name in [user, nil] {
+        for name in formerUser == nil ? [user, nil] : [user, formerUser, nil] {
             for id in [clientID, nil] {
                 if let found = value(ClientQuotaEntity(user: name, clientID: id)) {
                     return (found, QuotaScope(user: user, clientID: clientID))

@@ -13,7 +13,8 @@ extension RequestContext {
     ) -> Bool {
         guard let policy = broker.accessPolicy else { return true }
         if core.metadata.accessControl.list.allows(
-            operation, on: type, name, to: caller.principal, from: caller.host, policy)
+            operation, on: type, name, to: caller.principal, former: caller.formerPrincipal,
+            from: caller.host, policy)
         {
             return true
         }
@@ -29,7 +30,7 @@ extension RequestContext {
     func allowsAny(_ operation: AccessOperation, _ type: ResourceType) -> Bool {
         guard let policy = broker.accessPolicy else { return true }
         return core.metadata.accessControl.list.allowsAny(
-            operation, type, to: caller.principal, from: caller.host, policy)
+            operation, type, to: caller.principal, former: caller.formerPrincipal, from: caller.host, policy)
     }
 
     /// The names for which the caller has a permission. Each is checked once, however often it is given.
@@ -38,7 +39,7 @@ extension RequestContext {
         isNoted: Bool = true
     ) -> AllowedNames {
         if !broker.isAuthorizing { return .all }
-        return .some(Set(names).filter { allows(operation, type, $0, isNoted: isNoted) })
+        return .some(NameSet(names).filter { allows(operation, type, $0, isNoted: isNoted) })
     }
 
     /// All operations that the caller may perform on a resource, as responses report them (KIP-430).
@@ -47,7 +48,8 @@ extension RequestContext {
         if let policy = broker.accessPolicy {
             operations.formIntersection(
                 core.metadata.accessControl.list.operations(
-                    of: caller.principal, from: caller.host, on: type, name, policy))
+                    of: caller.principal, former: caller.formerPrincipal, from: caller.host, on: type, name,
+                    policy))
         }
         return Int32(bitPattern: operations.rawValue)
     }
@@ -85,7 +87,7 @@ extension RequestContext {
 enum AllowedNames: Sendable {
     /// There is no authorizer.
     case all
-    case some(Set<String>)
+    case some(NameSet)
 
     func contains(_ name: String) -> Bool {
         switch self {

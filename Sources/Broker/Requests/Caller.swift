@@ -1,3 +1,4 @@
+internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Security
@@ -8,6 +9,8 @@ internal import SystemIO
 /// connection.
 final class Caller: Sendable {
     let principal: Principal
+    /// The principal that earlier releases gave its certificate; nil unless that differs.
+    let formerPrincipal: Principal?
     let host: HostAddress
     /// The client ID in the request's header; empty if there is none.
     let clientID: String
@@ -17,10 +20,11 @@ final class Caller: Sendable {
     let usesDelegationToken: Bool
 
     init(
-        principal: Principal = .anonymous, host: HostAddress, clientID: String,
-        usesDelegationToken: Bool = false
+        principal: Principal = .anonymous, formerPrincipal: Principal? = nil, host: HostAddress,
+        clientID: String, usesDelegationToken: Bool = false
     ) {
         self.principal = principal
+        self.formerPrincipal = formerPrincipal
         self.usesDelegationToken = usesDelegationToken
         self.host = host
         self.clientID = clientID
@@ -32,7 +36,7 @@ final class Caller: Sendable {
         clientID == self.clientID
             ? self
             : Caller(
-                principal: principal, host: host, clientID: clientID,
+                principal: principal, formerPrincipal: formerPrincipal, host: host, clientID: clientID,
                 usesDelegationToken: usesDelegationToken)
     }
 }
@@ -49,23 +53,27 @@ extension Caller {
         guard let bytes = envelope.requestPrincipal ?? (isWithoutAuthentication ? [] : nil) else {
             return nil
         }
-        var principal = sender.principal
+        var (principal, former) = (sender.principal, sender.formerPrincipal)
         var usesDelegationToken = false
         if !bytes.isEmpty {
             guard let read = DefaultPrincipalData(serialized: bytes) else { return nil }
-            principal = Principal(type: read.type, name: read.name)
+            let named = Principal(type: read.type, name: read.name)
+            let other = OtherPrincipalField.read(read.unknownTaggedFields)
+            (principal, former) = (other ?? named, other == nil ? nil : named)
             usesDelegationToken = read.tokenAuthenticated
         }
         self.init(
-            principal: principal, host: host, clientID: clientID ?? "",
+            principal: principal, formerPrincipal: former, host: host, clientID: clientID ?? "",
             usesDelegationToken: usesDelegationToken)
     }
 
     /// The principal for an Envelope; nil if it cannot be written.
     var serializedPrincipal: [UInt8]? {
-        DefaultPrincipalData(
-            type: principal.type, name: principal.name, tokenAuthenticated: usesDelegationToken
-        ).serialized
+        let named = formerPrincipal ?? principal
+        var data = DefaultPrincipalData(
+            type: named.type, name: named.name, tokenAuthenticated: usesDelegationToken)
+        data.unknownTaggedFields = OtherPrincipalField.make(formerPrincipal == nil ? nil : principal)
+        return data.serialized
     }
 }
 

@@ -20,14 +20,17 @@ final class ConnectionState {
     /// Requests pass the `AuthenticationGate`.
     private(set) var isGuarded: Bool
 
-    /// - Parameter principal: of the client's certificate; a login with SASL replaces it.
+    /// - Parameter principals: of the client's certificate; a login with SASL replaces them.
     init(
-        _ connection: Connection, isWatched: Bool, principal: Principal = .anonymous,
+        _ connection: Connection, isWatched: Bool,
+        principals: (current: Principal, former: Principal?) = (.anonymous, nil),
         _ authentication: ConnectionAuthentication? = nil
     ) {
         self.authentication = authentication
         isGuarded = authentication != nil
-        caller = Caller(principal: principal, host: connection.peer.host, clientID: "")
+        caller = Caller(
+            principal: principals.current, formerPrincipal: principals.former, host: connection.peer.host,
+            clientID: "")
         self.isWatched = isWatched
         if let authentication { connection.limitFrames(byteCount: authentication.requestByteCount) }
     }
@@ -37,11 +40,9 @@ final class ConnectionState {
         guard let authentication, let principal = authentication.principal else { return }
         connection.limitFrames(byteCount: authentication.requestByteCount)
         isGuarded = authentication.mustWatchSession
-        if principal != caller.principal || authentication.usesDelegationToken != caller.usesDelegationToken {
-            caller = Caller(
-                principal: principal, host: caller.host, clientID: caller.clientID,
-                usesDelegationToken: authentication.usesDelegationToken)
-        }
+        caller = Caller(
+            principal: principal, formerPrincipal: authentication.formerPrincipal, host: caller.host,
+            clientID: caller.clientID, usesDelegationToken: authentication.usesDelegationToken)
     }
 
     /// The sender of a request on this connection.

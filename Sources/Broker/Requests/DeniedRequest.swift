@@ -46,7 +46,8 @@ enum DeniedRequest {
                 results: (request.users ?? []).map { _ in .init(errorCode: code, errorMessage: message) })
         case let request as AlterUserScramCredentialsRequest:
             AlterUserScramCredentialsResponse(
-                results: Set(request.deletions.map(\.name) + request.upsertions.map(\.name)).sorted().map {
+                results: NameSet(request.deletions.map(\.name) + request.upsertions.map(\.name)).sorted().map
+                {
                     .init(user: $0, errorCode: code, errorMessage: message)
                 })
         case is CoordinateRequest: CoordinateResponse(errorCode: code, errorMessage: message)

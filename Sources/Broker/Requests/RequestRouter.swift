@@ -37,15 +37,15 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
     func connectionOpened(_ connection: Connection) {
         connection.context = ConnectionState(
             connection, isWatched: advertised != nil && !connection.isWithinProcess,
-            principal: principal(of: connection), authentication(of: connection))
+            principals: principals(of: connection), authentication(of: connection))
     }
 
     /// Of a client with a certificate, which the transport has verified.
-    private func principal(of connection: Connection) -> Principal {
+    private func principals(of connection: Connection) -> (current: Principal, former: Principal?) {
         guard let subject = connection.peerSubject,
             let tls = core.configuration.security.tls.listeners[listener]
-        else { return .anonymous }
-        if let name = tls.principals.name(for: subject) { return Principal(name: name) }
+        else { return (.anonymous, nil) }
+        if let found = tls.principals.principals(for: subject) { return found }
         broker.refusals.write(
             .warn, "no principal for a certificate", now: core.lane.now,
             [
@@ -53,7 +53,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
                 LogField("setting", "ssl.principal.mapping.rules"),
             ])
         connection.close(because: "no principal for the certificate of \(subject)")
-        return .anonymous
+        return (.anonymous, nil)
     }
 
     /// Requests over HTTP may authenticate on every listener, and have to where Kafka clients do.

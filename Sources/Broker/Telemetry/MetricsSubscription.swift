@@ -13,7 +13,7 @@ struct MetricsSubscription {
     let metrics: [String]
     let milliseconds: Int
     /// They match in linear time, whatever text a client chooses.
-    private var patterns: [String: TopicPattern] = [:]
+    private var patterns: NameDictionary<TopicPattern> = [:]
 
     /// - Throws: the first name or value that is refused.
     init(_ values: [String: String]) throws(SettingError) {

@@ -25,7 +25,8 @@ public struct CoordinationImage: Equatable, Sendable {
             leases.set(name, lease)
             sessions[lease.session]?.leases.insert(name)
             delta.leases.insert(name)
-        case .leaseEnd(let name):
+        case .leaseEnd(let recorded):
+            let name = leases.removedName(recorded)
             release(name)
             leases.remove([name])
             delta.leases.insert(name)
@@ -36,7 +37,8 @@ public struct CoordinationImage: Equatable, Sendable {
             keyByteCount += name.utf8.count + key.value.utf8.count
             if let session = key.session { sessions[session]?.keys.insert(name) }
             delta.keys.insert(name)
-        case .keyEnd(let name):
+        case .keyEnd(let recorded):
+            let name = keys.removedName(recorded)
             forget(name)
             keys.remove([name])
             delta.keys.insert(name)
@@ -84,8 +86,8 @@ public struct CoordinationImage: Equatable, Sendable {
 /// Sessions that came or went, and leases and keys that came, changed or went.
 public struct CoordinationDelta: Equatable, Sendable {
     public internal(set) var sessions: Set<SessionID> = []
-    public internal(set) var leases: Set<String> = []
-    public internal(set) var keys: Set<String> = []
+    public internal(set) var leases: NameSet = []
+    public internal(set) var keys: NameSet = []
 
     public var isEmpty: Bool { sessions.isEmpty && leases.isEmpty && keys.isEmpty }
 
@@ -96,9 +98,9 @@ public struct CoordinationDelta: Equatable, Sendable {
     init(from before: CoordinationImage, to after: CoordinationImage) {
         sessions = Set(before.sessions.keys).union(after.sessions.keys)
             .filter { (before.sessions[$0] == nil) != (after.sessions[$0] == nil) }
-        leases = Set(before.leases.names(beginningWith: "")).union(after.leases.names(beginningWith: ""))
+        leases = NameSet(before.leases.names(beginningWith: "")).union(after.leases.names(beginningWith: ""))
             .filter { before.leases[$0] != after.leases[$0] }
-        keys = Set(before.keys.names(beginningWith: "")).union(after.keys.names(beginningWith: ""))
+        keys = NameSet(before.keys.names(beginningWith: "")).union(after.keys.names(beginningWith: ""))
             .filter { before.keys[$0] != after.keys[$0] }
     }
 }

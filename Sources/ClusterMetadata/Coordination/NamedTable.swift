@@ -1,12 +1,18 @@
 /// Values by name, with the names in order: those with one beginning lie side by side.
 public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
-    private var values: [String: Value] = [:]
+    private var values: NameDictionary<Value> = [:]
     /// In order.
     private var names: [String] = []
 
     public var count: Int { names.count }
 
     public subscript(name: String) -> Value? { values[name] }
+
+    /// The name that a record of a removal means. The controller removes only names that exist, but earlier
+    /// releases also found them by an equivalent spelling, and recorded that.
+    func removedName(_ name: String) -> String {
+        values[name] != nil ? name : names.first { ExactName($0).wasSame(as: ExactName(name)) } ?? name
+    }
 
     /// All names that begin with `prefix`, in order.
     public func names(beginningWith prefix: String) -> ArraySlice<String> {
@@ -31,7 +37,7 @@ public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
     }
 
     /// Removes all of `gone` in one pass, as a session may hold thousands.
-    mutating func remove(_ gone: Set<String>) {
+    mutating func remove(_ gone: NameSet) {
         if gone.isEmpty { return }
         for name in gone { values[name] = nil }
         names.removeAll { gone.contains($0) }

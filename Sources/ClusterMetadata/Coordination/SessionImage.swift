@@ -26,9 +26,9 @@ public struct SessionImage: Equatable, Sendable {
     /// What its user calls it, for people who look; may be empty.
     public let name: String
     /// The leases that it holds.
-    public internal(set) var leases: Set<String> = []
+    public internal(set) var leases: NameSet = []
     /// The keys that end with it.
-    public internal(set) var keys: Set<String> = []
+    public internal(set) var keys: NameSet = []
 
     /// A session that has nothing yet.
     public init(timeoutMilliseconds: Int64, name: String) {

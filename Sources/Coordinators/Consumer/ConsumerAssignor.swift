@@ -39,11 +39,12 @@ struct AssignmentSubject {
     ///   - topics: by name.
     ///   - patterns: names that regular expressions stand for.
     init(
-        _ members: [ConsumerMember], _ topics: [String: GroupTopic], _ patterns: [String: Set<String>],
+        _ members: [ConsumerMember], _ topics: NameDictionary<GroupTopic>,
+        _ patterns: NameDictionary<NameSet>,
         previous: (String) -> PartitionSet
     ) {
         self.topics = topics.values.sorted { $0.id < $1.id }
-        let places = Dictionary(
+        let places = NameDictionary(
             uniqueKeysWithValues: self.topics.enumerated().map { ($0.element.name, $0.offset) })
         struct Said: Hashable {
             let names: [String]
@@ -58,7 +59,7 @@ struct AssignmentSubject {
             if let found = known[said] {
                 number = found
             } else {
-                let names = Set(said.names).union(said.pattern.flatMap { patterns[$0] } ?? [])
+                let names = NameSet(said.names).union(said.pattern.flatMap { patterns[$0] } ?? [])
                 let own = names.compactMap { places[$0] }.sorted()
                 number = distinct[own] ?? all.count
                 if number == all.count {

@@ -24,22 +24,22 @@ final class ConsumerGroup {
     private(set) var epoch: Int32 = 0
     /// Of the target assignment.
     private(set) var targetEpoch: Int32 = 0
-    private(set) var members: [String: ConsumerMember] = [:]
+    private(set) var members: NameDictionary<ConsumerMember> = [:]
     /// IDs of static members by their instance IDs.
-    private(set) var staticMembers: [String: String] = [:]
+    private(set) var staticMembers: NameDictionary<String> = [:]
     /// What each member is to have.
-    private(set) var targets: [String: PartitionSet] = [:]
+    private(set) var targets: NameDictionary<PartitionSet> = [:]
     /// The topics that the last target was made of, by name.
-    private(set) var topics: [String: GroupTopic] = [:]
+    private(set) var topics: NameDictionary<GroupTopic> = [:]
     /// What each regular expression stands for.
-    private(set) var patterns: [String: Set<String>] = [:]
+    private(set) var patterns: NameDictionary<NameSet> = [:]
     /// How many members use a regular expression, or read a topic by its name.
-    private(set) var patternCounts: [String: Int] = [:]
-    private(set) var nameCounts: [String: Int] = [:]
-    private(set) var assignorCounts: [String: Int] = [:]
+    private(set) var patternCounts: NameDictionary<Int> = [:]
+    private(set) var nameCounts: NameDictionary<Int> = [:]
+    private(set) var assignorCounts: NameDictionary<Int> = [:]
     private(set) var classicCount = 0
     /// How many classic members know a protocol.
-    private(set) var classicProtocolCounts: [String: Int] = [:]
+    private(set) var classicProtocolCounts: NameDictionary<Int> = [:]
     /// Who has a partition, or may have it still.
     private var owners: [TopicID: [Int32: String]] = [:]
 
@@ -48,7 +48,7 @@ final class ConsumerGroup {
     /// Topics that the members may read have changed since the target was made.
     var hasStaleTopics = true
     /// Names of topics that have come or gone, which regular expressions have to be asked about; nil: any.
-    var changedNames: Set<String>?
+    var changedNames: NameSet?
 
     init(_ id: String) { self.id = id }
 
@@ -79,7 +79,7 @@ final class ConsumerGroup {
 
     /// The assignor that most members ask for; the name decides between equals.
     var preferredAssignor: String? {
-        assignorCounts.max { ($0.value, $1.key) < ($1.value, $0.key) }?.key
+        assignorCounts.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
 
     // MARK: Records
@@ -98,7 +98,7 @@ final class ConsumerGroup {
         case .target(_, let id, let value):
             targets[id] = value.map { PartitionSet($0.topicPartitions.map { ($0.topicID, $0.partitions) }) }
         case .current(_, let id, let value): setCurrent(id, value)
-        case .pattern(_, let pattern, let value): patterns[pattern] = value.map { Set($0.topics) }
+        case .pattern(_, let pattern, let value): patterns[pattern] = value.map { NameSet($0.topics) }
         }
     }
 
@@ -164,12 +164,12 @@ final class ConsumerGroup {
         if let assignor = member.assignor { Self.add(change, to: &assignorCounts, assignor) }
         guard let classic = member.classic else { return }
         classicCount += change
-        for name in Set(classic.supportedProtocols.map(\.name)) {
+        for name in NameSet(classic.supportedProtocols.map(\.name)) {
             Self.add(change, to: &classicProtocolCounts, name)
         }
     }
 
-    private static func add(_ change: Int, to counts: inout [String: Int], _ name: String) {
+    private static func add(_ change: Int, to counts: inout NameDictionary<Int>, _ name: String) {
         let left = (counts[name] ?? 0) + change
         counts[name] = left > 0 ? left : nil
     }
@@ -179,10 +179,12 @@ final class ConsumerGroup {
     /// What is written when the group goes, or becomes a classic one.
     var tombstones: [ConsumerGroupRecord] {
         let ids = members.keys.sorted()
+        let targeted: [String] = NameSet(ids).union(targets.keys).sorted()
+        let expressions: [String] = patterns.keys.sorted()
         return ids.map { .current(group: id, member: $0, nil) }
-            + Set(ids).union(targets.keys).sorted().map { .target(group: id, member: $0, nil) }
+            + targeted.map { .target(group: id, member: $0, nil) }
             + [.targetEpoch(id, nil)] + ids.map { .member(group: id, member: $0, nil) }
-            + [.topics(id, nil)] + patterns.keys.sorted().map { .pattern(group: id, pattern: $0, nil) }
+            + [.topics(id, nil)] + expressions.map { .pattern(group: id, pattern: $0, nil) }
             + [.group(id, nil)]
     }
 }

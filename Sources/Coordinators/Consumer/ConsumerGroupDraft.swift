@@ -9,15 +9,15 @@ struct ConsumerGroupDraft {
     private(set) var records: [GroupRecord]
     private(set) var epoch: Int32
     private(set) var targetEpoch: Int32
-    private(set) var topics: [String: GroupTopic]
-    private(set) var patterns: [String: Set<String>]
+    private(set) var topics: NameDictionary<GroupTopic>
+    private(set) var patterns: NameDictionary<NameSet>
     private(set) var isBumped = false
-    private var changed: [String: ConsumerMember] = [:]
-    private var removed: Set<String> = []
-    private var newTargets: [String: PartitionSet] = [:]
-    private var nameCounts: [String: Int]
-    private(set) var patternCounts: [String: Int]
-    private var assignorCounts: [String: Int]
+    private var changed: NameDictionary<ConsumerMember> = [:]
+    private var removed: NameSet = []
+    private var newTargets: NameDictionary<PartitionSet> = [:]
+    private var nameCounts: NameDictionary<Int>
+    private(set) var patternCounts: NameDictionary<Int>
+    private var assignorCounts: NameDictionary<Int>
 
     /// - Parameter records: those that the group comes from.
     init(_ group: ConsumerGroup, _ records: [GroupRecord] = []) {
@@ -44,7 +44,7 @@ struct ConsumerGroupDraft {
     var members: [ConsumerMember] {
         var all = group.members
         for id in removed { all[id] = nil }
-        all.merge(changed) { $1 }
+        for (id, member) in changed { all[id] = member }
         return all.values.sorted { $0.id < $1.id }
     }
 
@@ -58,7 +58,8 @@ struct ConsumerGroupDraft {
         if let old { count(old, -1) }
         count(member, 1)
         add(.member(group: group.id, member: member.id, member.metadata))
-        return old?.topicNames != member.topicNames || old?.pattern != member.pattern
+        guard let old else { return true }
+        return old.topicNames != member.topicNames || old.pattern != member.pattern
     }
 
     /// What it has.
@@ -92,7 +93,7 @@ struct ConsumerGroupDraft {
         if let assignor = member.assignor { Self.add(change, to: &assignorCounts, assignor) }
     }
 
-    private static func add(_ change: Int, to counts: inout [String: Int], _ name: String) {
+    private static func add(_ change: Int, to counts: inout NameDictionary<Int>, _ name: String) {
         let left = (counts[name] ?? 0) + change
         counts[name] = left > 0 ? left : nil
     }
@@ -108,7 +109,7 @@ struct ConsumerGroupDraft {
     }
 
     /// - Parameter names: what the regular expression stands for; nil where nobody uses it any more.
-    mutating func setPattern(_ pattern: String, _ names: Set<String>?, version: Int64, timestamp: Int64) {
+    mutating func setPattern(_ pattern: String, _ names: NameSet?, version: Int64, timestamp: Int64) {
         patterns[pattern] = names
         add(
             .pattern(
@@ -122,9 +123,9 @@ struct ConsumerGroupDraft {
     /// Looks up the topics that members read.
     /// - Returns: whether they are others than before, or have more partitions.
     mutating func updateTopics(_ surroundings: any GroupSurroundings) -> Bool {
-        var names = Set(nameCounts.keys)
+        var names = NameSet(nameCounts.keys)
         for pattern in patternCounts.keys { names.formUnion(patterns[pattern] ?? []) }
-        var next: [String: GroupTopic] = [:]
+        var next: NameDictionary<GroupTopic> = [:]
         for name in names { next[name] = surroundings.topic(named: name) }
         if next == topics { return false }
         topics = next
@@ -159,7 +160,7 @@ struct ConsumerGroupDraft {
 
     /// The assignor that most members ask for; the name decides between equals.
     var preferredAssignor: String? {
-        assignorCounts.max { ($0.value, $1.key) < ($1.value, $0.key) }?.key
+        assignorCounts.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
 
     /// Divides the partitions anew.

@@ -158,7 +158,7 @@ extension GroupMachine {
             return LeaveGroupResponse.MemberResponse(
                 memberID: one.memberID, groupInstanceID: one.groupInstanceID, errorCode: code)
         }
-        if !gone.isEmpty { remove(Set(gone).sorted(), from: group, now, &effects) }
+        if !gone.isEmpty { remove(NameSet(gone).sorted(), from: group, now, &effects) }
         return answers
     }
 }
@@ -172,7 +172,7 @@ extension ConsumerMember {
         clientID = joiner.caller.clientID
         clientHost = joiner.caller.clientHost
         rebalanceTimeout = Int32(clamping: joiner.rebalanceTimeout)
-        topicNames = Set(said.topics).sorted()
+        topicNames = NameSet(said.topics).sorted()
         pattern = nil
         assignor = nil
         classic = Classic(

@@ -44,7 +44,7 @@ extension GroupMachine {
     }
 
     func listConsumerGroups(
-        states: Set<String>, types: Set<String>
+        states: NameSet, types: NameSet
     ) -> [ListGroupsResponse.ListedGroup] {
         if !types.isEmpty && !types.contains(Self.consumerType) { return [] }
         return consumerGroups.values.compactMap { group in

@@ -268,7 +268,7 @@ extension ConsumerMember {
             rebalanceTimeout = request.rebalanceTimeoutMilliseconds
         }
         if let name = request.serverAssignor { assignor = name }
-        if let names = request.subscribedTopicNames { topicNames = Set(names).sorted() }
+        if let names = request.subscribedTopicNames { topicNames = NameSet(names).sorted() }
         if let regex = request.subscribedTopicRegex { pattern = regex.isEmpty ? nil : regex }
         clientID = caller.clientID
         clientHost = caller.clientHost

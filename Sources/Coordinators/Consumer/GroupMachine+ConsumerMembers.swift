@@ -68,7 +68,7 @@ extension GroupMachine {
         _ ids: [String], from group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) {
         for id in ids { stopWaiting(MemberKey(group: group.id, member: id)) }
-        if let records = downgrade(group, without: Set(ids), now) {
+        if let records = downgrade(group, without: NameSet(ids), now) {
             effects.records += records
             return
         }
@@ -160,7 +160,7 @@ extension GroupMachine {
 
     /// Topics have come, gone, or got more partitions. Groups that may read them divide anew with the next
     /// heartbeat of any member.
-    public func topicsChanged(_ names: Set<String>) {
+    public func topicsChanged(_ names: NameSet) {
         for group in consumerGroups.values {
             if !group.patternCounts.isEmpty {
                 group.hasStaleTopics = true

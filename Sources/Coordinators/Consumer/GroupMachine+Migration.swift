@@ -84,7 +84,7 @@ extension GroupMachine {
             member.clientHost = one.member.clientHost
             member.rackID = one.subscription.rackID
             member.rebalanceTimeout = Int32(clamping: one.member.rebalanceTimeout)
-            member.topicNames = Set(one.subscription.topics).sorted()
+            member.topicNames = NameSet(one.subscription.topics).sorted()
             member.classic = ConsumerMember.Classic(
                 sessionTimeoutMilliseconds: Int32(clamping: one.member.sessionTimeout),
                 supportedProtocols: one.member.protocols.map { .init(name: $0.name, metadata: $0.metadata) })
@@ -100,7 +100,7 @@ extension GroupMachine {
     /// - Returns: the records that make a classic group of what is left without some members; nil where it
     ///   has to stay a consumer group.
     func downgrade(
-        _ group: ConsumerGroup, without gone: Set<String>, _ now: CoordinatorMoment
+        _ group: ConsumerGroup, without gone: NameSet, _ now: CoordinatorMoment
     ) -> [GroupRecord]? {
         let left = group.members.values.filter { !gone.contains($0.id) }.sorted { $0.id < $1.id }
         guard settings.mayDowngrade, !left.isEmpty, left.count <= settings.maximumSize,
@@ -123,7 +123,7 @@ extension GroupMachine {
 
     /// The first member's favourite among the protocols that all know.
     private static func commonProtocol(_ members: [ConsumerMember]) -> String? {
-        let known = members.map { Set($0.classic?.supportedProtocols.map(\.name) ?? []) }
+        let known = members.map { NameSet($0.classic?.supportedProtocols.map(\.name) ?? []) }
         return members.first?.classic?.supportedProtocols.first { one in
             known.allSatisfy { $0.contains(one.name) }
         }?.name

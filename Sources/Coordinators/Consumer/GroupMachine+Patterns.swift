@@ -23,8 +23,8 @@ extension GroupMachine {
         }
     }
 
-    private func allNames(_ pattern: inout TopicPattern) throws(PatternError) -> Set<String> {
-        var result: Set<String> = []
+    private func allNames(_ pattern: inout TopicPattern) throws(PatternError) -> NameSet {
+        var result: NameSet = []
         for name in surroundings.topicNames {
             if pattern.matches(name) { result.insert(name) }
             if pattern.cost > Self.costLimit { throw .tooCostly }

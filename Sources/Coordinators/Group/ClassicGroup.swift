@@ -51,13 +51,13 @@ final class ClassicGroup {
     private(set) var generation: Int32 = 0
     private(set) var members = ClassicMembers()
     /// IDs of static members by their instance IDs.
-    private(set) var staticMembers: [String: String] = [:]
+    private(set) var staticMembers: NameDictionary<String> = [:]
     /// Those that were given an ID and are to come back with it (KIP-394), until when.
-    var pendingJoins: [String: Int64] = [:]
+    var pendingJoins: NameDictionary<Int64> = [:]
     /// Those that have been told of the generation and have not asked for their assignment.
-    var pendingSyncs: Set<String> = []
+    var pendingSyncs: NameSet = []
     /// How many members know a protocol.
-    private var supporterCounts: [String: Int] = [:]
+    private var supporterCounts: NameDictionary<Int> = [:]
     /// Members whose JoinGroup waits.
     private(set) var joiningCount = 0
     /// A member has come since the initial delay was last begun.
@@ -227,12 +227,12 @@ final class ClassicGroup {
 
     /// Of the protocols that all members know, the one that most of them prefer.
     var selectedProtocol: String? {
-        let candidates = Set(supporterCounts.lazy.filter { $0.value == self.members.count }.map(\.key))
-        var votes: [String: Int] = [:]
+        let candidates = NameSet(supporterCounts.lazy.filter { $0.value == self.members.count }.map(\.key))
+        var votes: NameDictionary<Int> = [:]
         for member in members.all {
             if let vote = member.vote(candidates) { votes[vote, default: 0] += 1 }
         }
         // The name decides between equals, so that the same members always get the same.
-        return votes.max { ($0.value, $1.key) < ($1.value, $0.key) }?.key
+        return votes.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
 }

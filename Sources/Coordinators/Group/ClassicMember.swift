@@ -38,14 +38,14 @@ struct ClassicMember {
     func metadata(_ name: String?) -> [UInt8] { protocols.first { $0.name == name }?.metadata ?? [] }
 
     /// The first of its protocols that is among `candidates`.
-    func vote(_ candidates: Set<String>) -> String? { protocols.first { candidates.contains($0.name) }?.name }
+    func vote(_ candidates: NameSet) -> String? { protocols.first { candidates.contains($0.name) }?.name }
 }
 
 /// The members of a group by ID. Taking one out moves the last into its place, so nothing depends on how
 /// many there are.
 struct ClassicMembers {
     private(set) var all: [ClassicMember] = []
-    private var places: [String: Int] = [:]
+    private var places: NameDictionary<Int> = [:]
 
     var count: Int { all.count }
     var isEmpty: Bool { all.isEmpty }

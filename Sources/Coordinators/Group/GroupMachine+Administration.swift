@@ -33,8 +33,8 @@ extension GroupMachine {
     private static let classicType = "classic"
 
     func list(states: [String], types: [String]) -> ListGroupsResponse {
-        let wantedStates = Set(states.map { $0.lowercased() })
-        let wantedTypes = Set(types.map { $0.lowercased() })
+        let wantedStates = NameSet(states.map { $0.lowercased() })
+        let wantedTypes = NameSet(types.map { $0.lowercased() })
         var listed = listConsumerGroups(states: wantedStates, types: wantedTypes)
         if wantedTypes.isEmpty || wantedTypes.contains(Self.classicType) {
             let wanted = groups.values.filter {

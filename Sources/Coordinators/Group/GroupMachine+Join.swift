@@ -19,7 +19,7 @@ struct Joiner {
         memberID = request.memberID
         instanceID = request.groupInstanceID
         protocolType = request.protocolType
-        var names: Set<String> = []
+        var names: NameSet = []
         protocols = request.protocols.compactMap {
             names.insert($0.name).inserted ? ClassicProtocol(name: $0.name, metadata: $0.metadata) : nil
         }

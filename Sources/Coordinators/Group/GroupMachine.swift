@@ -14,8 +14,8 @@ public final class GroupMachine: CoordinatorMachine {
     /// May be changed at any time; what has begun goes on as it was.
     public var settings: GroupSettings
     /// Classic groups, and those that only store offsets. No ID is among the consumer groups too.
-    var groups: [String: ClassicGroup] = [:]
-    var consumerGroups: [String: ConsumerGroup] = [:]
+    var groups: NameDictionary<ClassicGroup> = [:]
+    var consumerGroups: NameDictionary<ConsumerGroup> = [:]
     /// What is waited for of members of consumer groups: until when, and the timer that looks after it.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
     /// Members of consumer groups that have been told twice what they have.
@@ -125,9 +125,21 @@ public final class GroupMachine: CoordinatorMachine {
         if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }
     }
 
-    /// A static member gives up when it is fenced; after other refusals members join again. No offset is
-    /// committed for a negative partition.
-    public func proofOfLeadership(for response: GroupResponse) -> GroupRecord? {
+    /// No offset is committed for a negative partition.
+    public func proofOfLeadership(for response: GroupResponse, to request: GroupRequest) -> GroupRecord? {
+        let isFinal =
+            switch request {
+            // A consumer that goes back to an outdated offset repeats the output of committed transactions.
+            case .fetch(_, let requireStable): requireStable
+            // That there is nothing to delete.
+            case .delete, .deleteOffsets: true
+            default: Self.fencesStaticMember(response)
+            }
+        return isFinal ? .offset(OffsetKey(group: "", topic: "", partition: -1), nil) : nil
+    }
+
+    /// A static member gives up when it is fenced; after other refusals members join again.
+    private static func fencesStaticMember(_ response: GroupResponse) -> Bool {
         let code: ErrorCode? =
             switch response {
             case .join(let body): body.errorCode
@@ -138,12 +150,11 @@ public final class GroupMachine: CoordinatorMachine {
             case .transactionalCommit(let body): body.topics.first?.partitions.first?.errorCode
             default: nil
             }
-        guard code == .fencedInstanceID || code == .unreleasedInstanceID else { return nil }
-        return .offset(OffsetKey(group: "", topic: "", partition: -1), nil)
+        return code == .fencedInstanceID || code == .unreleasedInstanceID
     }
 
     public func refused(_ records: [GroupRecord], _ now: CoordinatorMoment, _ effects: inout Effects) {
-        var refused: Set<String> = []
+        var refused: NameSet = []
         for record in records {
             if case .consumer(let record) = record, refused.insert(record.group).inserted,
                 let group = consumerGroups[record.group]

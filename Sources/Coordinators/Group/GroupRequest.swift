@@ -29,7 +29,7 @@ public enum GroupRequest: CoordinatorRequest {
     case endTransaction(TransactionEnd)
     case deleteOffsets(OffsetDeleteRequest)
     /// Topics of these names have been deleted, or are others now.
-    case forgetTopics(Set<String>)
+    case forgetTopics(NameSet)
     case describe(group: String, GroupCaller)
     /// Filters that are empty let all pass.
     case list(states: [String], types: [String])

@@ -48,7 +48,7 @@ extension GroupMachine {
     }
 
     /// Deletes the offsets of topics that were deleted, of all groups.
-    func forgetTopics(_ names: Set<String>, _ effects: inout Effects) {
+    func forgetTopics(_ names: NameSet, _ effects: inout Effects) {
         effects.isAtomic = false
         for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
             let topics = offsets.topics(of: id)

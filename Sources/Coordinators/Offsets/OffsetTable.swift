@@ -7,7 +7,7 @@ internal import RecordFormat
 /// not take the place of one that was committed after it, whenever the transaction ends.
 struct OffsetTable {
     /// By topic, then by partition; no topic without partitions.
-    typealias Topics = [String: [Int32: CommittedOffset]]
+    typealias Topics = NameDictionary<[Int32: CommittedOffset]>
 
     private struct Place: Hashable {
         let topic: String
@@ -20,11 +20,11 @@ struct OffsetTable {
     }
 
     /// No group without topics.
-    private var groups: [String: Topics] = [:]
+    private var groups: NameDictionary<Topics> = [:]
     /// What transactions that are open have committed; no producer without offsets.
     private var pending: [ProducerID: [OffsetKey: Pending]] = [:]
     /// How many transactions are about to change an offset, by group; no group without.
-    private var pendingCounts: [String: [Place: Int]] = [:]
+    private var pendingCounts: NameDictionary<[Place: Int]> = [:]
     /// How many offsets of transactions are held.
     private(set) var pendingCount = 0
     /// When offsets were committed, in the order of the log, where a transaction is about to change them.

@@ -2,7 +2,7 @@ internal import KafkaProtocol
 
 /// What the members of a group read.
 enum SubscribedTopics {
-    case these(Set<String>)
+    case these(NameSet)
     /// A member has said it in a way that nobody but members understands.
     case unknown
 
@@ -18,7 +18,7 @@ extension ClassicGroup {
     /// The topics that any member has subscribed to.
     var subscribedTopics: SubscribedTopics {
         if members.isEmpty { return .these([]) }
-        var topics: Set<String> = []
+        var topics: NameSet = []
         for member in members.all {
             // Between two generations, the protocol that the member likes best says the same.
             let metadata = protocolName.map(member.metadata) ?? member.protocols.first?.metadata ?? []

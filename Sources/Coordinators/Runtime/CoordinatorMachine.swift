@@ -129,7 +129,7 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
 
     /// A record that changes nothing, if `response` would do harm when it came from outdated state; else nil.
     /// A coordinator that has been replaced cannot commit the record, so it does not give that response.
-    func proofOfLeadership(for response: Request.Response) -> Record?
+    func proofOfLeadership(for response: Request.Response, to request: Request) -> Record?
 
     /// The records have their place in the log.
     func appended(_ records: [Record], _ now: CoordinatorMoment)

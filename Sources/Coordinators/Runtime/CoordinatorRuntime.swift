@@ -12,6 +12,9 @@ public import RecordFormat
 /// An answer without records waits as well when there is something uncommitted before it, which it may have
 /// seen: nobody is told of what a crash could take back.
 ///
+/// Some answers need a proof of leadership: a record that is appended after their request has arrived. One
+/// proof is under way at a time, and all answers that arrive meanwhile share the next one.
+///
 /// Called on the lane that owns the partition. Loses nothing by being thrown away: another one is loaded from
 /// the log.
 public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
@@ -57,6 +60,10 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// The end of what has been appended or replayed.
     private var endOffset = Offset.zero
     private var nextToken: UInt64 = 0
+    /// The last proof of leadership that was appended, and when it is overdue.
+    private var lastProof: (endOffset: Offset, deadline: Int64?)?
+    /// The next proof, with the answers that share it.
+    private var nextProof: Machine.Effects?
 
     /// More bytes of keys and values than this are not put in one batch where they need not be.
     private let batchByteCount: Int
@@ -114,6 +121,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// When `fireTimers` has something to do, in milliseconds of the monotonic clock.
     public var nextDeadline: Int64? {
         guard stage == .active else { return nil }
+        // The last proof's deadline is among those of the held answers.
+        if nextProof != nil && !isProving { return .min }
         guard let commitDeadline else { return machine.nextDeadline }
         return min(commitDeadline, machine.nextDeadline ?? .max)
     }
@@ -125,6 +134,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// Does everything that is due.
     public func fireTimers(_ now: CoordinatorMoment) {
         refuseOverdue(now)
+        continueProofs(now)
         while stage == .active {
             var effects = Machine.Effects()
             if !machine.expire(now, &effects) { return }
@@ -145,13 +155,17 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     // MARK: The log
 
     private func carryOut(_ effects: Machine.Effects, _ now: CoordinatorMoment) {
-        var effects = effects
-        if effects.records.isEmpty {
-            guard let proof = proofOfLeadership(for: effects) else {
-                return hold(effects, now)
-            }
-            effects.records = [proof]
-        }
+        guard effects.records.isEmpty else { return write(effects, now) }
+        guard let proof = proofOfLeadership(for: effects) else { return hold(effects, now) }
+        var next = nextProof.take() ?? Machine.Effects()
+        next.records = [proof]
+        next.answers += effects.answers
+        next.orders += effects.orders
+        nextProof = next
+        continueProofs(now)
+    }
+
+    private func write(_ effects: Machine.Effects, _ now: CoordinatorMoment) {
         do throws(CoordinatorLogError) {
             try append(effects, now)
             hold(effects, now)
@@ -168,11 +182,28 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// Earlier records prove nothing: followers may have confirmed them before another leader was elected.
     private func proofOfLeadership(for effects: Machine.Effects) -> Machine.Record? {
         for answer in effects.answers {
-            if let proof = machine.proofOfLeadership(for: answer.response) {
+            guard let request = waiting[answer.token]?.request else { continue }
+            if let proof = machine.proofOfLeadership(for: answer.response, to: request) {
                 return log.isReplicated ? proof : nil
             }
         }
         return nil
+    }
+
+    private var isProving: Bool { lastProof.map { log.highWatermark < $0.endOffset } ?? false }
+
+    /// Appends the next proof once the last one is committed. While that is overdue, answers are refused.
+    private func continueProofs(_ now: CoordinatorMoment) {
+        guard stage == .active, nextProof != nil else { return }
+        if !isProving, let next = nextProof.take() {
+            let start = endOffset
+            write(next, now)
+            if endOffset > start { lastProof = (endOffset, held.last?.deadline) }
+        } else if let deadline = lastProof?.deadline, deadline <= now.monotonicMilliseconds {
+            let answers = nextProof?.answers ?? []
+            nextProof?.answers = []
+            for answer in answers { refuse(answer.token, .coordinatorNotAvailable) }
+        }
     }
 
     private func append(_ effects: Machine.Effects, _ now: CoordinatorMoment) throws(CoordinatorLogError) {

@@ -78,7 +78,7 @@ public struct Transaction: Hashable, Sendable {
     }
 
     var partitionsByTopic: [(topic: String, partitions: [Int32])] {
-        Dictionary(grouping: partitions, by: \.topic)
+        NameDictionary(grouping: partitions, by: \.topic)
             .map { (topic: $0.key, partitions: $0.value.map(\.partition).sorted()) }
             .sorted { $0.topic < $1.topic }
     }

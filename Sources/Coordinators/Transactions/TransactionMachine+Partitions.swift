@@ -27,7 +27,7 @@ extension TransactionMachine {
 
     /// What the partitions take in a record: names once, numbers of four bytes.
     private func byteCount(_ transaction: Transaction) -> Int {
-        var topics: Set<String> = []
+        var topics: NameSet = []
         var total = 4 * transaction.partitions.count
         for partition in transaction.partitions where topics.insert(partition.topic).inserted {
             total += partition.topic.utf8.count + 8

@@ -19,15 +19,15 @@ public final class TransactionMachine: CoordinatorMachine {
 
     /// May be changed at any time.
     public var settings: TransactionSettings
-    private(set) var entries: [String: Entry] = [:]
+    private(set) var entries: NameDictionary<Entry> = [:]
     /// IDs with a transaction that is not decided.
-    private var open: Set<String> = []
+    private var open: NameSet = []
     private var deadlines = DeadlineQueue<TransactionTimer>()
     /// Those that a look has found and that have yet to be dealt with.
     private var overdue: [String] = []
     private var silent: [String] = []
     /// By transactional ID, in the order in which they came.
-    var patient: [String: [PatientRequest]] = [:]
+    var patient: NameDictionary<[PatientRequest]> = [:]
     /// Requests that have waited and are done now, the next one last.
     private var resumed: [PatientRequest] = []
 
@@ -104,7 +104,9 @@ public final class TransactionMachine: CoordinatorMachine {
 
     /// A producer gives up after most refusals, and takes the end of a transaction for final. No producer has
     /// the empty ID. Partitions are confirmed without a proof, which would cost a write for each.
-    public func proofOfLeadership(for response: TransactionResponse) -> TransactionRecord? {
+    public func proofOfLeadership(
+        for response: TransactionResponse, to request: TransactionRequest
+    ) -> TransactionRecord? {
         let isFinal: Bool =
             switch response {
             case .begun, .ended: true

@@ -286,7 +286,7 @@ extension Admin {
         _ offsets: [TopicPartition: GroupOffset], of group: String, _ member: (id: String, generation: Int32)?
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
         typealias Partition = OffsetCommitRequest.OffsetCommitRequestPartition
-        let byTopic = Dictionary(grouping: offsets, by: \.key.topic).sorted { $0.key < $1.key }
+        let byTopic = NameDictionary(grouping: offsets, by: \.key.topic).sorted { $0.key < $1.key }
         let request = OffsetCommitRequest(
             groupID: group, generationIDOrMemberEpoch: member?.generation ?? -1, memberID: member?.id ?? "",
             topics: byTopic.map { topic, offsets in
@@ -317,7 +317,7 @@ extension Admin {
     public func deleteGroupOffsets(
         of group: String, _ partitions: [TopicPartition]
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
-        let byTopic = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
+        let byTopic = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         let request = OffsetDeleteRequest(
             groupID: group,
             topics: byTopic.map { topic, partitions in

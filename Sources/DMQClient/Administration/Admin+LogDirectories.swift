@@ -45,7 +45,7 @@ extension Admin {
     public func moveReplicas(
         _ partitions: [TopicPartition], of broker: Int32, to path: String
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
-        let byTopic = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
+        let byTopic = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         let request = AlterReplicaLogDirsRequest(dirs: [
             .init(path: path, topics: byTopic.map { .init(name: $0, partitions: $1.map(\.partition)) })
         ])

@@ -23,7 +23,7 @@ extension Admin {
         let request = ElectLeadersRequest(
             electionType: isUnclean ? 1 : 0,
             topicPartitions: partitions.map { partitions in
-                Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }.map {
+                NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }.map {
                     .init(topic: $0, partitions: $1.map(\.partition))
                 }
             }, timeoutMilliseconds: milliseconds)
@@ -52,7 +52,7 @@ extension Admin {
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
         let request = AlterPartitionReassignmentsRequest(
             timeoutMilliseconds: milliseconds,
-            topics: Dictionary(grouping: targets, by: \.key.topic).sorted { $0.key < $1.key }.map {
+            topics: NameDictionary(grouping: targets, by: \.key.topic).sorted { $0.key < $1.key }.map {
                 name, targets in
                 .init(
                     name: name,

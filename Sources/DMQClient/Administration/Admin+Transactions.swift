@@ -111,7 +111,7 @@ extension Admin {
     ) async throws(ClientError) -> [TopicPartition: Result<[ProducerDescription], ClientError>] {
         var results: [TopicPartition: Result<[ProducerDescription], ClientError>] = [:]
         var byLeader: [Int32: [TopicPartition]] = [:]
-        let topics = try await describeTopics(Set(partitions.map(\.topic)).sorted())
+        let topics = try await describeTopics(NameSet(partitions.map(\.topic)).sorted())
         for partition in partitions {
             do throws(ClientError) {
                 guard let topic = topics[partition.topic] else { continue }
@@ -139,7 +139,7 @@ extension Admin {
     private func describeProducers(
         of partitions: [TopicPartition], at leader: Int32
     ) async throws(ClientError) -> [TopicPartition: Result<[ProducerDescription], ClientError>] {
-        let byTopic = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
+        let byTopic = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         let request = DescribeProducersRequest(
             topics: byTopic.map { .init(name: $0, partitionIndexes: $1.map(\.partition)) })
         return try await ask(request, to: .node(leader)) { response, broker in

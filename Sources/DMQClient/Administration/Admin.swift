@@ -279,7 +279,7 @@ public struct Admin: Sendable {
     private func deleteRecords(
         _ partitions: [TopicPartition], _ offsets: [TopicPartition: Offset], at leader: Int32
     ) async throws(ClientError) -> [TopicPartition: Result<Offset, ClientError>] {
-        let byTopic = Dictionary(grouping: partitions, by: \.topic)
+        let byTopic = NameDictionary(grouping: partitions, by: \.topic)
         let request = DeleteRecordsRequest(
             topics: byTopic.map { name, partitions in
                 DeleteRecordsRequest.DeleteRecordsTopic(

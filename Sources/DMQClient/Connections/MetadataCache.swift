@@ -43,7 +43,7 @@ final class MetadataCache {
     private(set) var racks: [Int32: String] = [:]
     private(set) var controllerID: Int32?
     private(set) var clusterID: String?
-    private(set) var topics: [String: TopicDescription] = [:]
+    private(set) var topics: NameDictionary<TopicDescription> = [:]
     private(set) var isKnown = false
     /// When a broker has last sent metadata, on the lane's clock.
     private(set) var refreshedAt: UInt64 = 0
@@ -51,10 +51,10 @@ final class MetadataCache {
     private var listeners: [ObjectIdentifier: () -> Void] = [:]
 
     /// Topics in use, which every refresh includes.
-    private var used: Set<String> = []
+    private var used: NameSet = []
     /// Topics that the broker may create automatically.
-    private var creatable: Set<String> = []
-    private var topicWaiters: [String: [TopicWaiter]] = [:]
+    private var creatable: NameSet = []
+    private var topicWaiters: NameDictionary<[TopicWaiter]> = [:]
     private var waiters: [(deadline: UInt64, completion: (Result<Void, ClientError>) -> Void)] = []
     private var isAsking = false
     private var isScheduled = false
@@ -67,7 +67,7 @@ final class MetadataCache {
     /// of the last attempt.
     private var lastDisconnect: ClientError?
     /// Errors of single topics in the last response.
-    private var refusals: [String: ClientError] = [:]
+    private var refusals: NameDictionary<ClientError> = [:]
 
     func listen(_ owner: AnyObject, _ call: @escaping () -> Void) {
         listeners[ObjectIdentifier(owner)] = call

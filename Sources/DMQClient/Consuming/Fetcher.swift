@@ -57,7 +57,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
             if case .offset(let offset) = start { state.position = offset }
             assigned[partition] = state
         }
-        for topic in Set(partitions.keys.map(\.topic)) {
+        for topic in NameSet(partitions.keys.map(\.topic)) {
             let number = assignment
             core.metadata.topic(topic, milliseconds: configuration.topicMilliseconds, mayCreate: false) {
                 [weak self] result in

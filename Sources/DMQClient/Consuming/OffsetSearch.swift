@@ -42,7 +42,7 @@ final class OffsetSearch {
     /// Starts, or goes on with the partitions in `left`.
     func run() {
         if left.isEmpty { return completion(results) }
-        let topics = Set(left.map(\.topic))
+        let topics = NameSet(left.map(\.topic))
         openCount = topics.count
         for topic in topics {
             core.metadata.topic(topic, milliseconds: 5_000, mayCreate: false) { [self] result in

@@ -89,8 +89,8 @@ extension GroupConsumer {
     // MARK: Topics
 
     /// The subscribed topics, with their numbers of partitions. Topics that do not exist yet have 0.
-    private func findTopics() async throws(ClientError) -> [String: Int] {
-        var topics: [String: Int] = [:]
+    private func findTopics() async throws(ClientError) -> NameDictionary<Int> {
+        var topics: NameDictionary<Int> = [:]
         switch configuration.subscription {
         case .names(let names):
             for name in names { topics[name] = 0 }

@@ -27,7 +27,7 @@ public final class GroupConsumer: @unchecked Sendable {
         var current: (partition: TopicPartition, start: Offset)?
         var lastCommit: UInt64 = 0
         /// The topics of the last rebalance, with their numbers of partitions.
-        var topics: [String: Int] = [:]
+        var topics: NameDictionary<Int> = [:]
         var lastLook: UInt64 = 0
         var isClosed = false
     }

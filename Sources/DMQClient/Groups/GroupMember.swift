@@ -240,13 +240,13 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
             GroupSubscription(decoding: $0.metadata, for: assignor).subscriber(
                 $0.memberID, $0.groupInstanceID)
         }
-        let names = subscribers.reduce(into: Set()) { $0.formUnion($1.topics) }
-        var counts: [String: Int] = [:]
+        let names = subscribers.reduce(into: NameSet()) { $0.formUnion($1.topics) }
+        var counts: NameDictionary<Int> = [:]
         for (name, topic) in try await Admin(client).describeTopics(names.sorted()) {
             if case .success(let topic) = topic { counts[name] = topic.partitions.count }
         }
         return assignor.assign(subscribers, counts).map { id, partitions in
-            let topics = Dictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
+            let topics = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
             let assignment = ConsumerProtocolAssignment(
                 assignedPartitions: topics.map {
                     .init(topic: $0, partitions: $1.map(\.partition).sorted())

@@ -19,7 +19,7 @@ struct GroupOffsets {
     /// The committed offsets of these partitions. Partitions without one are missing.
     func committed(_ partitions: Set<TopicPartition>) async throws(ClientError) -> [TopicPartition: Offset] {
         if partitions.isEmpty { return [:] }
-        let topics = Dictionary(grouping: partitions, by: \.topic).map {
+        let topics = NameDictionary(grouping: partitions, by: \.topic).map {
             OffsetFetchRequest.OffsetFetchRequestTopic(name: $0, partitionIndexes: $1.map(\.partition))
         }
         // Offsets of a transaction that is not over may still be taken back.
@@ -83,7 +83,7 @@ struct GroupOffsets {
                 broker: "", api: .offsetCommit, subject: "group \(groupID)", code: .unknownMemberID,
                 message: nil)
         }
-        let topics = Dictionary(grouping: offsets, by: \.key.topic).sorted { $0.key < $1.key }
+        let topics = NameDictionary(grouping: offsets, by: \.key.topic).sorted { $0.key < $1.key }
         let request = OffsetCommitRequest(
             groupID: groupID, generationIDOrMemberEpoch: identity.generation, memberID: identity.memberID,
             groupInstanceID: identity.instanceID,

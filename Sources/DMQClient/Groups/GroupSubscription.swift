@@ -28,7 +28,7 @@ struct GroupSubscription {
             }
         case .cooperativeSticky:
             subscription.userData = StickyUserData.encode(generation: generation)
-            subscription.ownedPartitions = Dictionary(grouping: owned, by: \.topic).map {
+            subscription.ownedPartitions = NameDictionary(grouping: owned, by: \.topic).map {
                 .init(topic: $0, partitions: $1.map(\.partition).sorted())
             }
         }
@@ -63,6 +63,6 @@ struct GroupSubscription {
 
     func subscriber(_ id: String, _ instanceID: String?) -> GroupSubscriber {
         GroupSubscriber(
-            id: id, instanceID: instanceID, topics: Set(topics), owned: owned, generation: generation)
+            id: id, instanceID: instanceID, topics: NameSet(topics), owned: owned, generation: generation)
     }
 }

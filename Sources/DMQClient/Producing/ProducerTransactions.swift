@@ -178,7 +178,7 @@ final class ProducerTransactions: @unchecked Sendable {
         let request = AddPartitionsToTxnRequest(
             v3AndBelowTransactionalID: id, v3AndBelowProducerID: identity.id,
             v3AndBelowProducerEpoch: identity.epoch,
-            v3AndBelowTopics: Dictionary(grouping: partitions, by: \.topic).map {
+            v3AndBelowTopics: NameDictionary(grouping: partitions, by: \.topic).map {
                 .init(name: $0, partitions: $1.map(\.partition))
             })
         // Version 4 and later are for brokers.
@@ -229,7 +229,7 @@ final class ProducerTransactions: @unchecked Sendable {
                 transactionalID: id, groupID: groupID, producerID: identity.id, producerEpoch: identity.epoch,
                 generationID: member.generation, memberID: member.memberID,
                 groupInstanceID: member.instanceID,
-                topics: Dictionary(grouping: offsets, by: \.key.topic).map { topic, offsets in
+                topics: NameDictionary(grouping: offsets, by: \.key.topic).map { topic, offsets in
                     .init(
                         name: topic,
                         partitions: offsets.map {

@@ -34,7 +34,7 @@ final class RecordAccumulator: @unchecked Sendable {
     private let lock = HandLock()
     private let configuration: ProducerConfiguration
     private let clock: any TimeSource
-    private var topics: [String: Topic] = [:]
+    private var topics: NameDictionary<Topic> = [:]
     private var lastTopic: Topic?
     private var random: SeededGenerator
     private var touched: [PartitionQueue] = []

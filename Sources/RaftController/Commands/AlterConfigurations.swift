@@ -107,10 +107,10 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         // Both lists are as long as clients like.
         let entries = parts(text)
         if operation == .subtract {
-            let removed = Set(parts(value))
+            let removed = NameSet(parts(value))
             return entries.filter { !removed.contains($0) }.joined(separator: ",")
         }
-        var known = Set(entries)
+        var known = NameSet(entries)
         return (entries + parts(value).filter { known.insert($0).inserted }).joined(separator: ",")
     }
 }

@@ -32,7 +32,7 @@ public struct AlterScramCredentials: ControllerCommand {
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[UserOutcome]> {
         try context.checkCount(deletions.count + upsertions.count)
-        var counts: [String: Int] = [:]
+        var counts: NameDictionary<Int> = [:]
         for name in deletions.map(\.name) + upsertions.map(\.name) { counts[name, default: 0] += 1 }
         var records: [MetadataRecord] = []
         var outcomes: [UserOutcome] = []

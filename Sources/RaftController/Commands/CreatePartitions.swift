@@ -42,7 +42,7 @@ public struct CreatePartitions: MutatingCommand {
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[TopicOutcome]> {
         try context.checkCount(topics.count)
-        var counts: [String: Int] = [:]
+        var counts: NameDictionary<Int> = [:]
         for topic in topics { counts[topic.name, default: 0] += 1 }
         var placer = ReplicaPlacer(image.openBrokers, holding: image.topics, &context.generator)
         var records: [MetadataRecord] = []

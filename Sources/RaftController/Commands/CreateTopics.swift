@@ -72,7 +72,7 @@ public struct CreateTopics: MutatingCommand {
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[TopicOutcome]> {
         try context.checkCount(topics.count)
-        var counts: [String: Int] = [:]
+        var counts: NameDictionary<Int> = [:]
         for topic in topics { counts[topic.name, default: 0] += 1 }
         var placer = ReplicaPlacer(image.openBrokers, holding: image.topics, &context.generator)
         var state = Draft(image: image, allowance: validateOnly ? nil : allowance)
@@ -109,7 +109,7 @@ public struct CreateTopics: MutatingCommand {
         let image: MetadataImage
         var allowance: MutationAllowance?
         var records: [MetadataRecord] = []
-        var plainNames: [String: String] = [:]
+        var plainNames: NameDictionary<String> = [:]
         var partitionCount = 0
 
         /// An existing or new topic that metrics could not tell from `name`.

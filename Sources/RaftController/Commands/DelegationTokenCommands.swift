@@ -52,6 +52,8 @@ extension Int64 {
 /// Creates a token with which programs log in as its owner (KIP-48).
 public struct CreateDelegationToken: ControllerCommand {
     public var owner: Principal
+    /// The principal that earlier releases gave the owner's certificate; nil unless that differs.
+    public var formerOwner: Principal?
     /// The user that creates it, perhaps for another one (KIP-373).
     public var requester: Principal
     /// Other users that may renew and expire it.
@@ -89,10 +91,11 @@ public struct CreateDelegationToken: ControllerCommand {
         var id = "\(context.newID())"
         // A dash in front looks like an option on command lines.
         while id.hasPrefix("-") || image.credentials.delegationToken(id) != nil { id = "\(context.newID())" }
-        let token = DelegationTokenRecord(
+        var token = DelegationTokenRecord(
             owner: owner.description, requester: requester.description,
             renewers: renewers.map(\.description), issueTimestamp: now, maxTimestamp: end,
             expirationTimestamp: min(end, now.later(by: terms.renewalMilliseconds)), tokenID: id)
+        token.unknownTaggedFields = OtherPrincipalField.make(formerOwner)
         return Decision(token, records: [.delegationToken(token)])
     }
 }
@@ -109,6 +112,8 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
 
     public var tokenID: String
     public var user: Principal
+    /// The principal that earlier releases gave the user's certificate; nil unless that differs.
+    public var formerUser: Principal?
     public var change: Change
 
     public init(tokenID: String, user: Principal, _ change: Change) {
@@ -130,7 +135,7 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
         if !isRemoval && !token.isValid(at: now) {
             throw CommandRefusal(.delegationTokenExpired, "the delegation token has expired")
         }
-        guard token.mayBeRenewed(by: user) else {
+        guard token.mayBeRenewed(by: user) || token.mayBeRenewed(by: formerUser ?? user) else {
             throw CommandRefusal(
                 .delegationTokenOwnerMismatch, "\(user) is neither owner nor renewer of the token")
         }

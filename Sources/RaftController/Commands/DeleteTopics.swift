@@ -6,6 +6,15 @@ public import RecordFormat
 public enum TopicReference: Hashable, Sendable {
     case name(String)
     case id(TopicID)
+
+    /// The refusal for a topic that does not exist.
+    public var absence: CommandRefusal {
+        switch self {
+        case .name(let name):
+            CommandRefusal(.unknownTopicOrPartition, "there is no topic \(TopicName.quoted(name))")
+        case .id(let id): CommandRefusal(.unknownTopicID, "there is no topic with the ID \(id)")
+        }
+    }
 }
 
 /// Deletes topics, each on its own.
@@ -76,13 +85,9 @@ public struct DeleteTopics: MutatingCommand {
         _ reference: TopicReference, _ image: MetadataImage
     ) throws(CommandRefusal) -> TopicImage {
         switch reference {
-        case .name(let name):
-            if let topic = image.topics[name] { return topic }
-            throw CommandRefusal(
-                .unknownTopicOrPartition, "there is no topic \(TopicName.quoted(name))")
-        case .id(let id):
-            if let topic = image.topics[id] { return topic }
-            throw CommandRefusal(.unknownTopicID, "there is no topic with the ID \(id)")
+        case .name(let name): if let topic = image.topics[name] { return topic }
+        case .id(let id): if let topic = image.topics[id] { return topic }
         }
+        throw reference.absence
     }
 }

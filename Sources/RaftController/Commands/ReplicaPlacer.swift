@@ -83,7 +83,7 @@ public struct ReplicaPlacer {
     private func extend(_ replicas: [Int32], to count: Int) -> [Int32] {
         var chosen = replicas
         while chosen.count < count {
-            let racks = Set(places.filter { chosen.contains($0.id) }.map(rackName))
+            let racks = NameSet(places.filter { chosen.contains($0.id) }.map(rackName))
             let best = places.filter { !chosen.contains($0.id) }.min { left, right in
                 key(left, after: chosen, racks).lexicographicallyPrecedes(key(right, after: chosen, racks))
             }
@@ -146,7 +146,7 @@ public struct ReplicaPlacer {
     private func rackName(_ place: Place) -> String { place.rack ?? "\u{0}\(place.id)" }
 
     /// The smaller, the better.
-    private func key(_ place: Place, after chosen: [Int32], _ racks: Set<String>) -> [UInt64] {
+    private func key(_ place: Place, after chosen: [Int32], _ racks: NameSet) -> [UInt64] {
         let counts: [Int]
         if let leader = chosen.first {
             let followers = places.first { $0.id == leader }?.topicFollowers ?? [:]

@@ -18,6 +18,8 @@ public struct JAASConfiguration: Hashable, Sendable {
     /// A class name of Kafka's, which says nothing that the mechanism does not.
     public let module: String
     public let options: [String: String]
+    /// `user_NAME="password"`: users that may log in with PLAIN.
+    public private(set) var users: NameDictionary<String> = [:]
 
     public init(parsing text: String) throws(JAASError) {
         var tokens = JAASTokens(text)
@@ -35,7 +37,11 @@ public struct JAASConfiguration: Hashable, Sendable {
                 throw JAASError("options must be written as NAME=\"VALUE\"")
             }
             switch try tokens.next() {
-            case .word(let value), .quoted(let value): options[name] = value
+            case .word(let value), .quoted(let value):
+                options[name] = value
+                if name.hasPrefix(Self.userPrefix) {
+                    users[String(decoding: name.utf8.dropFirst(Self.userPrefix.count), as: UTF8.self)] = value
+                }
             case .symbol, nil: throw JAASError("the option \(name) has no value")
             }
         }
@@ -54,15 +60,6 @@ public struct JAASConfiguration: Hashable, Sendable {
 
     /// `tokenauth="true"`: user and password are a delegation token (KIP-48).
     public var usesDelegationToken: Bool { options["tokenauth"]?.lowercased() == "true" }
-
-    /// `user_NAME="password"`: users that may log in with PLAIN.
-    public var users: [String: String] {
-        var result: [String: String] = [:]
-        for (name, value) in options where name.hasPrefix(Self.userPrefix) {
-            result[String(name.dropFirst(Self.userPrefix.count))] = value
-        }
-        return result
-    }
 
     private static let userPrefix = "user_"
 }

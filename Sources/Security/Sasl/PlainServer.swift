@@ -1,10 +1,10 @@
 /// PLAIN (RFC 4616), the server's side: users and passwords of the settings, as Kafka's PlainLoginModule has
 /// them (`user_NAME="password"`).
 public struct PlainServer: SaslServer {
-    private let passwords: [String: String]
+    private let passwords: NameDictionary<String>
 
     /// - Parameter passwords: by user name.
-    public init(passwords: [String: String]) { self.passwords = passwords }
+    public init(passwords: NameDictionary<String>) { self.passwords = passwords }
 
     /// As Kafka's server says it.
     private static let refusal = "Authentication failed: Invalid username or password"

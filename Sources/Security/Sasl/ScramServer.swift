@@ -32,12 +32,17 @@ public struct ScramServer: SaslServer {
 
     /// A delegation token, whose ID is used as a user name (KIP-48).
     public struct TokenLogin: Sendable {
+        /// The principal that earlier releases gave the owner's certificate; nil unless that differs.
+        public let formerOwner: Principal?
         public let credential: ScramCredential
         public let owner: Principal
         /// How long the token is valid.
         public let milliseconds: Int64
 
-        public init(credential: ScramCredential, owner: Principal, milliseconds: Int64) {
+        public init(
+            formerOwner: Principal? = nil, credential: ScramCredential, owner: Principal, milliseconds: Int64
+        ) {
+            self.formerOwner = formerOwner
             self.credential = credential
             self.owner = owner
             self.milliseconds = milliseconds
@@ -48,6 +53,8 @@ public struct ScramServer: SaslServer {
     private let lookUp: @Sendable (String) -> Lookup
     private let lookUpToken: @Sendable (String) -> TokenLogin?
     public private(set) var usesDelegationToken = false
+    /// See `TokenLogin.formerOwner`.
+    public private(set) var formerTokenOwner: Principal?
     private let nonce: String
     private var state = State.first
 
@@ -101,6 +108,7 @@ public struct ScramServer: SaslServer {
                 throw ScramMessageError("there is no such delegation token, or it has expired")
             }
             usesDelegationToken = true
+            formerTokenOwner = token.formerOwner
             return exchange(message, token.credential, isKnown: true, token)
         }
         let found = lookUp(message.user)

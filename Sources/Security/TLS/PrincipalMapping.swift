@@ -1,3 +1,5 @@
+public import SystemIO
+
 /// Turns the subject of a client's certificate into the name of its principal
 /// (`ssl.principal.mapping.rules`).
 ///
@@ -74,25 +76,39 @@ public struct PrincipalMapping: Sendable {
         return nil
     }
 
-    /// The name for a subject as in `CN=node1,O=Example`; nil if no rule applies.
-    public func name(for subject: String) -> String? {
-        for rule in rules {
-            switch rule {
-            case .subject: return subject
-            case .pattern(let pattern, let replacement, let letters):
-                guard let regex = try? Regex(pattern), let match = try? regex.wholeMatch(in: subject) else {
-                    continue
-                }
-                let groups = match.output.map { $0.substring.map { String($0) } ?? "" }
-                let name = Self.filled(replacement, groups)
-                switch letters {
-                case .unchanged: return name
-                case .small: return name.lowercased()
-                case .capital: return name.uppercased()
-                }
-            }
+    /// The principal for a certificate, and the other one that earlier releases gave it; nil if no rule
+    /// applies.
+    ///
+    /// A rule that matches only the former spelling was written for it, and decides as it always did.
+    public func principals(for subject: CertificateSubject) -> (current: Principal, former: Principal?)? {
+        let current = match(subject.name)
+        guard subject.formerName != subject.name, let former = match(subject.formerName) else {
+            return current.map { ($0.principal, nil) }
+        }
+        guard let current, current.rule <= former.rule else { return (former.principal, nil) }
+        return (current.principal, former.principal == current.principal ? nil : former.principal)
+    }
+
+    /// The first rule that applies to a subject as in `CN=node1,O=Example`, and its result.
+    private func match(_ subject: String) -> (rule: Int, principal: Principal)? {
+        for (index, rule) in rules.enumerated() {
+            if let name = Self.name(for: subject, by: rule) { return (index, Principal(name: name)) }
         }
         return nil
+    }
+
+    private static func name(for subject: String, by rule: Rule) -> String? {
+        guard case .pattern(let pattern, let replacement, let letters) = rule else { return subject }
+        // By scalars, as in Java: otherwise a pattern also matches equivalent spellings.
+        guard let regex = try? Regex(pattern).matchingSemantics(.unicodeScalar),
+            let match = try? regex.wholeMatch(in: subject)
+        else { return nil }
+        let name = filled(replacement, match.output.map { $0.substring.map { String($0) } ?? "" })
+        switch letters {
+        case .unchanged: return name
+        case .small: return name.lowercased()
+        case .capital: return name.uppercased()
+        }
     }
 
     /// Puts groups in the place of `$1` and so on; a number that no group has stays as it is.

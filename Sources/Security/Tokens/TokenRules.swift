@@ -26,7 +26,7 @@ public struct TokenRules: Hashable, Sendable {
     /// - Parameter now: milliseconds since the Unix epoch.
     func check(_ token: JSONWebToken, now: Int64) throws(TokenRefusal) -> Identity {
         let identity: Identity
-        let scopeWords: Set<String>
+        let scopeWords: NameSet
         do throws(TokenError) {
             guard let end = try token.milliseconds("exp") else {
                 throw TokenError("the token has no end (exp)")
@@ -52,7 +52,7 @@ public struct TokenRules: Hashable, Sendable {
                 principal: Principal(name: name), endMilliseconds: end > now ? end : end + skewMilliseconds)
             // Issuers write a list, or words with spaces between them (RFC 8693).
             let scopes = try token.texts(scopeClaim) ?? []
-            scopeWords = Set(scopes.flatMap { $0.split(separator: " ").map(String.init) })
+            scopeWords = NameSet(scopes.flatMap { $0.split(separator: " ").map(String.init) })
         } catch {
             throw TokenRefusal(error.description)
         }

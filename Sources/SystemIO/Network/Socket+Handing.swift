@@ -44,7 +44,7 @@ extension Socket {
     ///   - peer: what the second end tells as the address of its peer.
     ///   - peerSubject: the subject of the peer's certificate, which the second end tells too.
     public static func pair(
-        local: SocketAddress, peer: SocketAddress, peerSubject: String? = nil
+        local: SocketAddress, peer: SocketAddress, peerSubject: CertificateSubject? = nil
     ) throws(IOError) -> (blocking: Socket, nonBlocking: Socket) {
         ignoreBrokenPipesOnce()
         var numbers: (Int32, Int32) = (-1, -1)

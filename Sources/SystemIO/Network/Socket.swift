@@ -14,11 +14,11 @@ public final class Socket: Sendable {
     /// Of an end of a pair within the process, which has none of its own: what it tells as its address.
     let pairAddress: SocketAddress?
     /// Of such an end that continues a connection with TLS: the subject of the peer's certificate.
-    public let peerSubject: String?
+    public let peerSubject: CertificateSubject?
 
     init(
         _ descriptor: consuming OwnedDescriptor, _ address: SocketAddress, within pair: SocketAddress? = nil,
-        peerSubject: String? = nil
+        peerSubject: CertificateSubject? = nil
     ) {
         owned = descriptor
         socketAddress = address

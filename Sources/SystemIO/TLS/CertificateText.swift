@@ -2,7 +2,7 @@ internal import COpenSSL
 
 /// What messages and principals tell of a certificate.
 enum CertificateText {
-    /// The subject as RFC 2253 writes it, as in `CN=node1,O=Example`.
+    /// The subject as OpenSSL writes it, as in `CN=node1,O=Example`.
     static func subject(_ certificate: OpaquePointer) -> String {
         written { dmq_x509_write_subject($0, certificate) }
     }

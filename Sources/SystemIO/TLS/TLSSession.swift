@@ -102,12 +102,12 @@ public final class TLSSession: @unchecked Sendable {
     }
 
     /// The subject of the peer's certificate, which was verified; nil if it has shown none.
-    public var peerSubject: String? {
+    public var peerSubject: CertificateSubject? {
         guard isEstablished, SSL_get_verify_mode(handle) & SSL_VERIFY_PEER != 0,
             let certificate = SSL_get1_peer_certificate(handle)
         else { return nil }
         defer { X509_free(certificate) }
-        return CertificateText.subject(certificate)
+        return CertificateSubject(of: certificate)
     }
 
     // MARK: Receiving

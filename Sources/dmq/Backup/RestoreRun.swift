@@ -164,7 +164,7 @@ final class RestoreRun {
 
     /// Commits the translated offsets of groups. Offsets that a group has already stay.
     private func restoreCommits() async throws {
-        for (group, commits) in Dictionary(grouping: content.commits, by: \.group).sorted(by: {
+        for (group, commits) in NameDictionary(grouping: content.commits, by: \.group).sorted(by: {
             $0.key < $1.key
         }) {
             let admin = Admin(client, command)

@@ -24,7 +24,7 @@ struct ReplicaChoice {
     /// The broker for another replica of a partition; nil if all have one.
     /// - Parameter leaving: a replica that the new one replaces.
     mutating func next(besides replicas: [Int32], leaving: Int32? = nil) -> Int32? {
-        let taken = Set(replicas.filter { $0 != leaving }.compactMap { racks[$0] }.filter { !$0.isEmpty })
+        let taken = NameSet(replicas.filter { $0 != leaving }.compactMap { racks[$0] }.filter { !$0.isEmpty })
         func isInTakenRack(_ broker: Int32) -> Int { racks[broker].map(taken.contains) ?? false ? 1 : 0 }
         let chosen = counts.filter { !replicas.contains($0.key) }.min { left, right in
             (isInTakenRack(left.key), left.value, left.key) < (

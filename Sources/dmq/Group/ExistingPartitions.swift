@@ -9,7 +9,7 @@ struct ExistingPartitions {
 
     init(_ all: [TopicPartition], _ admin: Admin) async throws {
         var known: Set<TopicPartition> = []
-        let described = all.isEmpty ? [:] : try await admin.describeTopics(Set(all.map(\.topic)).sorted())
+        let described = all.isEmpty ? [:] : try await admin.describeTopics(NameSet(all.map(\.topic)).sorted())
         for (name, result) in described {
             guard case .success(let topic) = result else { continue }
             for partition in topic.partitions {

@@ -14,7 +14,7 @@ struct ReplicaCount {
     ///   - names: the topics to change.
     ///   - topics: all topics of the cluster.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
-    init(_ count: Int, of names: Set<String>, _ topics: [TopicDescription], racks: [Int32: String]) {
+    init(_ count: Int, of names: NameSet, _ topics: [TopicDescription], racks: [Int32: String]) {
         var choice = ReplicaChoice(racks, replicas: topics.flatMap(\.partitions).flatMap(\.replicas))
         for topic in topics.sorted(by: { $0.name < $1.name }) where names.contains(topic.name) {
             for partition in topic.partitions where partition.replicas.count != count {
@@ -51,7 +51,7 @@ struct ReplicaCount {
             if topics[name] == nil { failures[name] = CommandFailure("there is no topic \(name)") }
         }
         let plan = ReplicaCount(
-            count, of: Set(names), topics.values.compactMap { try? $0.get() },
+            count, of: NameSet(names), topics.values.compactMap { try? $0.get() },
             racks: ReplicaChoice.racks(open))
         for (partition, replicas) in plan.targets where replicas.count < count {
             failures[partition.topic] = CommandFailure(

@@ -81,6 +81,22 @@ final class ClientHistory {
         return "partition \(partition): record \(record) is read at \(offset), where \(before) was"
     }
 
+    /// An offset that a coordinator has acknowledged.
+    struct Commit {
+        let group: String
+        let offset: Offset
+    }
+
+    /// The latest of `OffsetCommitter`.
+    var lastCommit: Commit?
+
+    /// - Parameter commit: was acknowledged before the request for the stable offset was sent.
+    /// - Returns: what is wrong: the offset is older than that.
+    func noteStable(_ offset: Offset, askedAfter commit: Commit) -> String? {
+        if offset >= commit.offset { return nil }
+        return "the stable offset of \(commit.group) is \(offset), \(commit.offset) was acknowledged before"
+    }
+
     /// Compares everything with the records that are there in the end.
     /// - Parameter found: the committed records of each partition, in their order.
     /// - Returns: what is wrong.

@@ -151,6 +151,7 @@ final class ClusterSimulation {
             try TransactionalProducer(103, self, version: 1),
             try TransactionalProducer(104, self, version: 2),
             try GroupMember(105, self), try GroupMember(106, self),
+            try OffsetCommitter(111, self), try StableOffsetReader(112, self),
         ]
         for client in clients { client.process.run { client.start() } }
         schedule(after: 1000 * Self.millisecond) { [self] in planner.begin() }

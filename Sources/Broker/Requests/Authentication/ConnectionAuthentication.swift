@@ -41,6 +41,8 @@ final class ConnectionAuthentication {
     private var mechanism: SaslMechanism?
     /// Of the session; nil before the first login.
     private(set) var principal: Principal?
+    /// See `Caller.formerPrincipal`; only the owner of a delegation token may have one.
+    private(set) var formerPrincipal: Principal?
     /// Whether the last login was with a delegation token.
     private(set) var usesDelegationToken = false
     /// When the session has to be renewed, in nanoseconds of the monotonic clock.
@@ -134,6 +136,7 @@ final class ConnectionAuthentication {
                             + "\(principal.name): \(found.type).\(found.name)")
                 }
                 principal = found
+                formerPrincipal = (server as? ScramServer)?.formerTokenOwner
                 usesDelegationToken = server?.usesDelegationToken ?? false
                 server = nil
                 phase = .authenticated

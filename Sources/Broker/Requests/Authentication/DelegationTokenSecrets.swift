@@ -17,7 +17,7 @@ final class DelegationTokenSecrets: Sendable {
     private struct Known {
         /// IDs of tokens by their HMACs.
         var byCode: [[UInt8]: String] = [:]
-        var ids: Set<String> = []
+        var ids: NameSet = []
         var credentials: [Login: ScramCredential] = [:]
     }
 
@@ -80,6 +80,7 @@ final class DelegationTokenSecrets: Sendable {
             })
         else { return nil }
         return ScramServer.TokenLogin(
+            formerOwner: OtherPrincipalField.read(token.unknownTaggedFields),
             credential: credential, owner: owner,
             milliseconds: max(1, min(token.expirationTimestamp, token.maxTimestamp) - now))
     }

@@ -5,7 +5,7 @@ struct SaslListener: Sendable {
     /// In the order of `sasl.enabled.mechanisms`.
     let mechanisms: [SaslMechanism]
     /// The users of PLAIN with their passwords.
-    let users: [String: String]
+    let users: NameDictionary<String>
     /// The largest request before authentication.
     let requestByteCount: Int
     /// After how many milliseconds a session has to be renewed; 0: never.

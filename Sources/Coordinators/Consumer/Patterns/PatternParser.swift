@@ -331,7 +331,7 @@ extension PatternParser {
 
     private static let graphical = ByteSet(33...126)
 
-    private static let namedClasses: [String: ByteSet] = [
+    private static let namedClasses: NameDictionary<ByteSet> = [
         "alnum": ByteSet.letters.union(.digits), "alpha": .letters, "ascii": ByteSet(0...127),
         "blank": ByteSet([9, 32]), "cntrl": ByteSet(0...31).union(ByteSet(127)), "digit": .digits,
         "graph": graphical, "lower": .lower, "print": ByteSet(32...126),

@@ -5,7 +5,7 @@ struct GroupSubscriber: Equatable {
     let id: String
     /// `group.instance.id` of a static member.
     var instanceID: String?
-    let topics: Set<String>
+    let topics: NameSet
     /// The partitions that it had before this rebalance.
     var owned: Set<TopicPartition> = []
     /// The generation in which it had them; -1 if it does not say.
@@ -22,4 +22,4 @@ struct GroupSubscriber: Equatable {
 }
 
 /// The partitions of each member, by member ID. Members without partitions have an empty set.
-typealias GroupPartitions = [String: Set<TopicPartition>]
+typealias GroupPartitions = NameDictionary<Set<TopicPartition>>

@@ -19,7 +19,7 @@ public enum PartitionAssignor: String, Sendable, CaseIterable {
 
     /// Divides the partitions among the members.
     /// - Parameter partitionCounts: of each topic; topics that do not exist are missing.
-    func assign(_ members: [GroupSubscriber], _ partitionCounts: [String: Int]) -> GroupPartitions {
+    func assign(_ members: [GroupSubscriber], _ partitionCounts: NameDictionary<Int>) -> GroupPartitions {
         switch self {
         case .range: RangeAssignor.assign(members, partitionCounts)
         case .roundRobin: RoundRobinAssignor.assign(members, partitionCounts)

@@ -4,7 +4,9 @@ internal import RecordFormat
 /// The assignor that Kafka's clients call `range`: the members divide the partitions of each topic into
 /// ranges of about the same size.
 enum RangeAssignor {
-    static func assign(_ members: [GroupSubscriber], _ partitionCounts: [String: Int]) -> GroupPartitions {
+    static func assign(_ members: [GroupSubscriber], _ partitionCounts: NameDictionary<Int>)
+        -> GroupPartitions
+    {
         var result = GroupPartitions(members.map { ($0.id, []) }, uniquingKeysWith: { first, _ in first })
         for (topic, count) in partitionCounts {
             let readers = members.filter { $0.topics.contains(topic) }.sorted(by: GroupSubscriber.precedes)

@@ -4,7 +4,9 @@ internal import RecordFormat
 /// The assignor that Kafka's clients call `roundrobin`: the partitions of all topics are dealt out one by
 /// one. Members that do not subscribe to the topic are passed over.
 enum RoundRobinAssignor {
-    static func assign(_ members: [GroupSubscriber], _ partitionCounts: [String: Int]) -> GroupPartitions {
+    static func assign(_ members: [GroupSubscriber], _ partitionCounts: NameDictionary<Int>)
+        -> GroupPartitions
+    {
         var result = GroupPartitions(members.map { ($0.id, []) }, uniquingKeysWith: { first, _ in first })
         let ring = members.sorted(by: GroupSubscriber.precedes)
         var next = 0

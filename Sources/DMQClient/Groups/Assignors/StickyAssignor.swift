@@ -6,10 +6,12 @@ internal import RecordFormat
 struct StickyAssignor {
     private let members: [GroupSubscriber]
     /// The members that subscribe to each topic, as indices.
-    private var readers: [String: [Int]] = [:]
+    private var readers: NameDictionary<[Int]> = [:]
     private var partitions: [Set<TopicPartition>]
 
-    static func assign(_ members: [GroupSubscriber], _ partitionCounts: [String: Int]) -> GroupPartitions {
+    static func assign(_ members: [GroupSubscriber], _ partitionCounts: NameDictionary<Int>)
+        -> GroupPartitions
+    {
         var assignor = StickyAssignor(members.sorted(by: GroupSubscriber.precedes), partitionCounts)
         assignor.keepOwned(partitionCounts)
         assignor.assignOthers(partitionCounts)
@@ -18,7 +20,7 @@ struct StickyAssignor {
             zip(assignor.members.map(\.id), assignor.partitions), uniquingKeysWith: { first, _ in first })
     }
 
-    private init(_ members: [GroupSubscriber], _ partitionCounts: [String: Int]) {
+    private init(_ members: [GroupSubscriber], _ partitionCounts: NameDictionary<Int>) {
         self.members = members
         partitions = Array(repeating: [], count: members.count)
         for topic in partitionCounts.keys {
@@ -28,7 +30,7 @@ struct StickyAssignor {
 
     /// Leaves partitions with their members. Of several members that claim a partition, the one with the
     /// latest generation has it; two members of the same generation cannot both be right.
-    private mutating func keepOwned(_ counts: [String: Int]) {
+    private mutating func keepOwned(_ counts: NameDictionary<Int>) {
         var claims: [TopicPartition: (member: Int?, generation: Int32)] = [:]
         for (index, member) in members.enumerated() {
             for partition in member.owned
@@ -49,7 +51,7 @@ struct StickyAssignor {
 
     /// Gives the other partitions to the members with the fewest ones; those of topics with few readers
     /// first.
-    private mutating func assignOthers(_ counts: [String: Int]) {
+    private mutating func assignOthers(_ counts: NameDictionary<Int>) {
         let kept = partitions.reduce(into: Set()) { $0.formUnion($1) }
         let topics = counts.sorted { left, right in
             let (fewer, more) = (readers[left.key]?.count ?? 0, readers[right.key]?.count ?? 0)
@@ -94,7 +96,7 @@ struct StickyAssignor {
     static func withoutMoves(
         _ assignment: GroupPartitions, _ members: [GroupSubscriber]
     ) -> GroupPartitions {
-        var owners: [TopicPartition: Set<String>] = [:]
+        var owners: [TopicPartition: NameSet] = [:]
         for member in members {
             for partition in member.owned { owners[partition, default: []].insert(member.id) }
         }

@@ -14,7 +14,7 @@ internal import RecordFormat
 enum StickyUserData {
     static func encode(_ owned: Set<TopicPartition>, generation: Int32) -> [UInt8] {
         var writer = ByteWriter()
-        let topics = Dictionary(grouping: owned, by: \.topic).sorted { $0.key < $1.key }
+        let topics = NameDictionary(grouping: owned, by: \.topic).sorted { $0.key < $1.key }
         writer.write(Int32(topics.count))
         for (topic, partitions) in topics {
             writer.write(Int16(topic.utf8.count))

@@ -1,0 +1,41 @@
+import Testing
+
+@Suite("A coordinator that is cut from the other nodes, but not from clients")
+struct DeposedCoordinatorTests {
+    private static let millisecond: UInt64 = 1_000_000
+
+    /// Once an offset is committed, cuts its coordinator off until the faults end.
+    private func cutCoordinator(_ simulation: ClusterSimulation) {
+        simulation.schedule(after: 100 * Self.millisecond) {
+            if simulation.isCalm { return }
+            let index = simulation.checkedPartitions.firstIndex { $0.topic == "__consumer_offsets" }
+            guard simulation.history.lastCommit != nil, let index,
+                let leader = simulation.decision(about: index)?.leader
+            else { return cutCoordinator(simulation) }
+            for server in simulation.servers where server.id != leader {
+                simulation.network.cuts.cutBothWays(leader, server.id)
+            }
+        }
+    }
+
+    @Test("it gives no outdated stable offset, and the simulation finds one without the proof of leadership")
+    func outdated() throws {
+        func failure(seed: UInt64, requiresStable: Bool) throws -> String? {
+            let simulation = try ClusterSimulation(seed: seed, faults: [])
+            simulation.schedule(after: 0) {
+                for case let reader as StableOffsetReader in simulation.clients {
+                    reader.requiresStable = requiresStable
+                }
+            }
+            cutCoordinator(simulation)
+            return simulation.run(faultMilliseconds: 6000)
+        }
+        for seed in 1...5 as ClosedRange<UInt64> {
+            guard let found = try failure(seed: seed, requiresStable: false) else { continue }
+            #expect(found.contains("the stable offset"), "seed \(seed)")
+            #expect(try failure(seed: seed, requiresStable: true) == nil, "seed \(seed)")
+            return
+        }
+        Issue.record("no outdated offset was found")
+    }
+}

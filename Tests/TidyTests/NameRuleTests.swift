@@ -1,0 +1,100 @@
+import Testing
+
+/// Modules that see names of clients, and do not make Names visible in all their files. There, `==` would
+/// compare by Unicode equivalence.
+func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
+    rules.filter { rule in
+        !Set(rule.imports + [rule.name]).isDisjoint(with: ["RecordFormat", "Security"])
+            && files.contains { $0.target == rule.name }
+    }.compactMap { rule in
+        let path = "Sources/\(rule.name)/NamesImport.swift"
+        let isThere = files.contains { $0.path == path && $0.code.contains("@_exported public import Names") }
+        return isThere
+            ? nil : Fault(path: path, line: 0, message: "must re-export Names, as in other modules")
+    }
+}
+
+/// The modules whose tables may have names of clients as keys.
+private let modulesWithNames = [
+    "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
+    "dmq",
+]
+
+/// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.
+private let valuesOfSettings = [
+    "String]", "String?]", "Double]", "Double?]", "Int16]", "ClosedRange<Int16>]",
+]
+
+/// Files and folders in Sources that may have strings as keys, by what these keys are.
+private let otherKeys: [String: [String]] = [
+    "names of settings, quotas or features": [
+        "Security/TLS/TLSProperties.swift", "ClusterMetadata/MetadataDelta.swift",
+        "RaftController/Commands/AlterClientQuotas.swift",
+        "RaftController/Commands/AlterConfigurations.swift", "RaftController/Commands/UpdateFeatures.swift",
+        "Broker/Quotas/QuotaRules.swift", "DMQClient/ClientProperties.swift",
+    ],
+    "listeners, hosts and paths from the node's settings": [
+        "Broker/Node/", "Broker/Metrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
+    ],
+    "words of the program itself": [
+        "RaftController/Commands/GrowReplicas.swift", "Broker/Partitions/ReplicaSelector.swift",
+        "AdminHTTP/BodyReader.swift", "AdminHTTP/ConsolePages.swift", "dmq/Export/ClusterRows.swift",
+        "dmq/Export/SQLiteDatabase.swift", "dmq/ProduceCommand.swift",
+    ],
+    "topics that exist, whose names are ASCII": [
+        "DMQClient/Administration/Admin+Replication.swift", "DMQClient/Consuming/", "DMQClient/Producing/",
+        "DMQClient/Groups/CoordinatedMember.swift", "dmq/Backup/", "dmq/TopicChoice.swift",
+    ],
+    "topics in results of the client's public interface": [
+        "DMQClient/Administration/Admin.swift", "dmq/Topic/",
+    ],
+]
+
+/// Sets and dictionaries with strings as keys, which take equivalent spellings for one.
+func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
+    let exempt = otherKeys.values.joined().map { "Sources/" + $0 }
+    let declared = /Set<String>|(?:\[String *: |Dictionary<String, )(?<value>[^ ,)]*)/
+    let inferred =
+        /\b(?:Set\([\w.]+\(|Dictionary\(grouping: [\w.]+, by: )\\\.(?:key\.)?(?:topic|group|groupID|user)\)/
+        .wordBoundaryKind(.simple)
+    return files.filter { file in
+        modulesWithNames.contains(file.target ?? "") && !exempt.contains { file.path.hasPrefix($0) }
+    }.flatMap { file in
+        let allowed = file.target == "Coordinators" ? [] : valuesOfSettings
+        return file.code.enumerated().compactMap { number, line -> Fault? in
+            guard ["String", "Set(", "Dictionary("].contains(where: line.holds) else { return nil }
+            let isDeclared = line.matches(of: declared).contains { match in
+                !allowed.contains { match.value?.hasPrefix($0) ?? false }
+            }
+            guard isDeclared || line.contains(inferred) else { return nil }
+            return Fault(
+                path: file.path, line: number + 1,
+                message: "use NameSet or NameDictionary, or list the file in NameRuleTests.swift")
+        }
+    }
+}
+
+@Suite struct NameRuleTests {
+    @Test("all modules that see names of clients compare strings by their bytes")
+    func visible() {
+        expectNone(hiddenNamesFaults(Repository.sources, rules: moduleRules))
+        let bare = ProjectFile(path: "Sources/Broker/A.swift", text: "import Names")
+        #expect(hiddenNamesFaults([bare], rules: moduleRules).count == 1)
+    }
+
+    @Test("no table has names of clients as plain strings for its keys")
+    func keys() { expectNone(stringKeyFaults(Repository.sources)) }
+
+    @Test(
+        "such a table is found, and others are left alone",
+        arguments: [
+            ("Broker", "var groups: [String: Group] = [:]", 1), ("Broker", "let ids: Set<String>", 1),
+            ("Coordinators", "var instances: [String: String]", 1), ("dmq", #"Set(all.map(\.topic))"#, 1),
+            ("dmq", #"Dictionary(grouping: commits, by: \.group)"#, 1),
+            ("Broker", "var settings: [String: String]", 0), ("Settings", "let names: Set<String>", 0),
+            ("dmq", #"NameSet(all.map(\.topic))"#, 0),
+        ])
+    func findsKeys(module: String, text: String, count: Int) {
+        #expect(stringKeyFaults([ProjectFile(path: "Sources/\(module)/A.swift", text: text)]).count == count)
+    }
+}
