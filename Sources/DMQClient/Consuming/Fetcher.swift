@@ -56,7 +56,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         for (partition, start) in partitions where assigned[partition] == nil {
             assigned[partition] = AssignedPartition(start, epoch: epochs[partition] ?? .none)
         }
-        for topic in Set(partitions.keys.map(\.topic)) {
+        for topic in NameSet(partitions.keys.map(\.topic)) {
             let number = assignment
             core.metadata.topic(topic, milliseconds: configuration.topicMilliseconds, mayCreate: false) {
                 [weak self] result in
