@@ -67,6 +67,15 @@ struct ClusterProblems {
         }
     }
 
+    mutating func noteLost(recordCount: Int64, in directory: String, ofBroker broker: Int32) {
+        if recordCount <= 0 { return }
+        add(
+            true, .partitions,
+            "Broker \(broker) has cut off committed records in \(directory) that a new leader lacked: "
+                + "\(recordCount).",
+            "The broker's log names partitions and offsets. Produce the records again, or restore a backup.")
+    }
+
     private static func count(_ number: Int) -> String {
         number == 1 ? "1 partition" : "\(number) partitions"
     }

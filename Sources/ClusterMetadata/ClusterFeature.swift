@@ -24,27 +24,31 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
     /// What a broker of this release says of itself.
     public static let supported = Dictionary(uniqueKeysWithValues: allCases.map { ($0.rawValue, $0.levels) })
 
-    /// The level that a new cluster has with a metadata version: the highest that all releases of Kafka know
-    /// which support that version (`Feature.defaultLevel`). A broker refuses to start when it does not know
-    /// the level of a feature, so Kafka 3.9 could not open the directory of a cluster with a higher one.
-    public func initialLevel(at version: MetadataVersion) -> Int16 {
-        switch self {
-        case .kraftVersion: 0
-        case .metadataVersion: version.rawValue
-        case .transactionVersion: version >= .withTransactionEpochs ? 2 : 0
-        case .eligibleLeaderReplicasVersion: version >= .withEligibleLeadersInitially ? 1 : 0
-        }
-    }
-
-    /// The features that are on in a new cluster, its metadata version first.
-    public static func initial(at version: MetadataVersion) -> [(feature: ClusterFeature, level: Int16)] {
-        [.metadataVersion, .transactionVersion, .eligibleLeaderReplicasVersion]
-            .map { ($0, $0.initialLevel(at: version)) }.filter { $0.level > 0 }
-    }
-
     /// The metadata version that a level depends on (`FeatureVersion.dependencies`); nil: any will do.
     public func requiredMetadataVersion(for level: Int16) -> MetadataVersion? {
         self == .eligibleLeaderReplicasVersion && level > 0 ? .withEligibleLeaders : nil
+    }
+}
+
+/// The feature levels that a new cluster begins with. A broker refuses to start when it does not know the
+/// level of a feature, so they decide which releases of Kafka can open the cluster's directories.
+public enum InitialFeatures: Sendable, CaseIterable {
+    /// The default: eligible leader replicas, and an epoch for each transaction.
+    case kafka40
+    /// Neither of them.
+    case kafka39
+
+    /// By the names of the features that are on.
+    public var levels: [String: Int16] {
+        switch self {
+        case .kafka39: [MetadataVersion.featureName: MetadataVersion.standard.rawValue]
+        case .kafka40:
+            [
+                MetadataVersion.featureName: MetadataVersion.kafka40.rawValue,
+                ClusterFeature.transactionVersion.rawValue: 2,
+                ClusterFeature.eligibleLeaderReplicasVersion.rawValue: 1,
+            ]
+        }
     }
 }
 

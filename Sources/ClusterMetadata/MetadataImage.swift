@@ -64,6 +64,10 @@ public struct MetadataImage: Equatable, Sendable {
         features[MetadataVersion.featureName].map { MetadataVersion($0) } ?? .standard
     }
 
+    /// Whether Kafka has run the cluster: its controllers register themselves since 3.7, and those of dmq do
+    /// not.
+    public var isAdoptedFromKafka: Bool { !controllers.isEmpty || metadataVersion < .standard }
+
     /// Whether no record has been applied.
     public var isEmpty: Bool { self == MetadataImage() }
 

@@ -13,14 +13,12 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
     public static let oldest = MetadataVersion(7)
     /// Partitions know their log directories (Kafka 3.7, KIP-858).
     static let withDirectories = MetadataVersion(17)
-    /// What new clusters begin with: Kafka 3.9.
+    /// Kafka 3.9. No cluster that dmq has created has an older one.
     public static let standard = MetadataVersion(21)
     /// Partitions know who may still become leader when nobody is in sync (Kafka 4.0, KIP-966).
     static let withEligibleLeaders = MetadataVersion(23)
-    /// Releases with it know level 2 of transaction.version (Kafka 4.0, KIP-890).
-    static let withTransactionEpochs = MetadataVersion(24)
-    /// New clusters have eligible leader replicas from here on (Kafka 4.1).
-    static let withEligibleLeadersInitially = MetadataVersion(26)
+    /// The newest one of Kafka 4.0.
+    static let kafka40 = MetadataVersion(25)
     /// Brokers say which of their log directories take no new replicas (Kafka 4.3, KIP-1066).
     static let withCordons = MetadataVersion(30)
     /// The newest one that a release of dmq without replication supports.

@@ -1,5 +1,13 @@
 /// How a quorum whose voters are known by number only (kraft.version 0) comes to know their disks (KIP-853).
 extension RaftNode {
+    /// Names the disks now if that is possible, whatever `namesDisksByItself` says.
+    public mutating func nameDisks(now: Duration) {
+        let wasAllowed = namesDisksByItself
+        namesDisksByItself = true
+        tick(now: now)
+        namesDisksByItself = wasAllowed
+    }
+
     /// Puts the voters with their disks into the log, as soon as each is known to have the log on one: its
     /// fetches say on which. From then on who has lost its disk does not vote as its old self, and voters can
     /// be changed.
@@ -7,7 +15,8 @@ extension RaftNode {
     /// The nodes stay the same, so any majority before has a node in common with any after.
     mutating func nameDisks() {
         let voters = log.voters
-        guard let leadership, highWatermark > leadership.epochStart, voters.offset < highWatermark,
+        guard namesDisksByItself, let leadership, highWatermark > leadership.epochStart,
+            voters.offset < highWatermark,
             voters.quorum.voters.contains(where: { $0.key.directoryID == nil })
         else { return }
         var named: [Voter] = []

@@ -40,7 +40,8 @@ public enum RaftRefusal: Error, Hashable, Sendable, CustomStringConvertible {
         case .tooManyUncommitted(let count): "\(count) records wait to be committed"
         case .epochNotCommitted(let epoch): "nothing is committed in epoch \(epoch) yet; try again"
         case .changeInProgress(let offset): "the voters at offset \(offset) are not committed yet; try again"
-        case .unknownDirectory(let id): "the directory ID of voter \(id) is not known"
+        case .unknownDirectory(let id):
+            "the directory ID of voter \(id) is not known before kraft.version is 1"
         case .alreadyVoter(let id): "node \(id) is a voter already"
         case .notVoter(let key): "\(key) is not a voter"
         case .notCaughtUp(let key, let offset):

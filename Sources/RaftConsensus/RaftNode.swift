@@ -19,6 +19,8 @@ public struct RaftNode: Sendable {
     public internal(set) var highWatermark: RaftOffset
     /// Why the node takes no further part.
     public internal(set) var fault: RaftFault?
+    /// Whether a leader raises kraft.version to 1 as soon as it knows the disks of all voters.
+    public var namesDisksByItself = true
 
     /// The votes, while prospective or candidate.
     var ballot: Ballot?

@@ -1,7 +1,6 @@
 // `bootstrap.checkpoint` in the directory of the metadata log: records that a new cluster begins with, in the
 // format of a snapshot (ClusterMetadata/MetadataSnapshot.swift). `dmq cluster format` writes it, as Kafka's
-// kafka-storage.sh does. dmq reads only the users in it, not the features. The first leader of the quorum
-// writes them to the metadata log.
+// kafka-storage.sh does. The first leader of the quorum writes its features and users to the metadata log.
 
 internal import Base
 public import ClusterMetadata
@@ -10,25 +9,21 @@ internal import LogStorage
 public import RecordFormat
 public import SystemIO
 
-/// The users of a cluster before its first start.
+/// The features and users of a cluster before its first start.
 public enum BootstrapCheckpoint {
     static let fileName = "bootstrap.checkpoint"
     /// Nothing comes before these records.
     private static let id = MetadataSnapshotID(endOffset: .zero, epoch: LeaderEpoch(0))
 
-    /// Writes the file with these users. On return it is on stable storage, and readable by its owner only.
+    /// Writes the file. On return it is on stable storage, and readable by its owner only.
     ///
     /// - Parameter directory: that of the metadata log, without the log's own name.
     public static func write(
-        _ users: [UserScramCredentialRecord], in directory: String, _ fileSystem: any FileSystem,
-        now: Timestamp
+        _ users: [UserScramCredentialRecord], features: InitialFeatures = .kafka40, in directory: String,
+        _ fileSystem: any FileSystem, now: Timestamp
     ) throws(IOError) {
         var image = MetadataImage()
-        let features = ClusterFeature.initial(at: .standard).map {
-            MetadataRecord.featureLevel(
-                FeatureLevelRecord(name: $0.feature.rawValue, featureLevel: $0.level))
-        }
-        for record in features + users.map({ .userScramCredential($0) }) {
+        for record in records(features.levels) + users.map({ .userScramCredential($0) }) {
             do {
                 try image.apply(record)
             } catch {
@@ -44,33 +39,46 @@ public enum BootstrapCheckpoint {
         try fileSystem.syncDirectory(directory)
     }
 
-    /// The users in the file; none if there is no file.
+    /// Whether the directory has the file.
+    public static func exists(in directory: String, _ fileSystem: any FileSystem) throws(IOError) -> Bool {
+        try fileSystem.attributes(of: LogLayout.path(directory, fileName)) != nil
+    }
+
+    /// What the file has; empty if there is no file.
     static func read(
         in directory: String, _ fileSystem: any FileSystem
-    ) throws(SnapshotFileError) -> CredentialsImage {
-        let path = LogLayout.path(directory, fileName)
+    ) throws(SnapshotFileError) -> MetadataImage {
         do throws(IOError) {
-            guard try fileSystem.attributes(of: path) != nil else { return CredentialsImage() }
+            guard try exists(in: directory, fileSystem) else { return MetadataImage() }
         } catch {
             throw .io(error)
         }
-        return try SnapshotFiles.read(id, at: path, fileSystem).image.credentials
+        return try SnapshotFiles.read(id, at: LogLayout.path(directory, fileName), fileSystem).image
+    }
+
+    /// The metadata version comes first, because Kafka reads the other records by it.
+    static func records(_ levels: [String: Int16]) -> [MetadataRecord] {
+        let version = MetadataVersion.featureName
+        let names = [version] + levels.keys.filter { $0 != version }.sorted()
+        return names.compactMap { name in
+            levels[name].map { .featureLevel(FeatureLevelRecord(name: name, featureLevel: $0)) }
+        }
     }
 }
 
 extension MetadataLog {
-    /// The users that a new cluster begins with.
-    var bootstrapCredentials: CredentialsImage {
+    /// What a new cluster begins with, if its directory was formatted for that.
+    var bootstrapImage: MetadataImage {
         do throws(SnapshotFileError) {
             return try BootstrapCheckpoint.read(in: log.directory.path, log.directory.fileSystem)
         } catch {
             logger.log(
-                .error, "users of the new cluster cannot be read",
+                .error, "features and users of the new cluster cannot be read",
                 [
                     LogField("path", LogLayout.path(log.directory.path, BootstrapCheckpoint.fileName)),
                     LogField("reason", error),
                 ])
-            return CredentialsImage()
+            return MetadataImage()
         }
     }
 
@@ -87,6 +95,17 @@ extension MetadataLog {
 }
 
 extension Controller {
+    /// The first records of a new cluster, for one batch: after a crash there are all of them or none.
+    var bootstrapRecords: [MetadataRecord] {
+        let formatted = quorum.log.bootstrapImage
+        let levels =
+            configuration.initialFeatures?.levels
+            ?? (formatted.features.isEmpty ? InitialFeatures.kafka40.levels : formatted.features)
+        let features = BootstrapCheckpoint.records(levels)
+        return features + ClusterMinimum.records(following: features, image, policy)
+            + formatted.credentials.records
+    }
+
     /// The users in this node's metadata log, committed or not, and the offset after the last record. For the
     /// time before the node knows what is committed; before `start`.
     public func localCredentials() throws(MetadataLogError) -> (CredentialsImage, Offset) {
@@ -94,7 +113,7 @@ extension Controller {
         var delta = MetadataDelta()
         let end = quorum.log.log.logEndOffset
         try quorum.log.replay(into: &metadata, upTo: end, noting: &delta)
-        if metadata.image.features.isEmpty { return (quorum.log.bootstrapCredentials, end) }
+        if metadata.image.features.isEmpty { return (quorum.log.bootstrapImage.credentials, end) }
         return (metadata.image.credentials, end)
     }
 }

@@ -1,3 +1,6 @@
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import LogStorage
 internal import RaftConsensus
 public import RecordFormat
 
@@ -14,6 +17,25 @@ extension Controller {
 
     /// How the quorum names its voters: 1 with their disks, 0 by number only (KIP-853).
     public var kraftVersion: Int16 { quorum.kraftVersion }
+
+    /// Has the quorum name the disks of its voters. Commands are answered only when that is committed.
+    func raiseKRaftVersion() throws(CommandRefusal) {
+        quorum.nameDisks()
+        guard kraftVersion > 0 else {
+            throw CommandRefusal(
+                .invalidUpdateVersion,
+                "kraft.version can be 1 when each voter of controller.quorum.voters follows the metadata; "
+                    + "start those that are missing")
+        }
+        wait(for: quorum.endOffset) { _ in }
+    }
+
+    /// Whether the image has all of this node's log, up to the epoch of the present leader. After a start it
+    /// has only the newest snapshot.
+    public var hasReachedEpoch: Bool {
+        guard leaderID != nil, committedOffset > .zero, committedOffset >= endOffset else { return false }
+        return (quorum.log.log.leaderEpoch(at: committedOffset - 1) ?? committed.snapshot?.epoch) == epoch
+    }
 
     /// Whether nobody else has a vote: then nobody else can decide.
     public var isOnlyVoter: Bool { quorum.isOnlyVoter }

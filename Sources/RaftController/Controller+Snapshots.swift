@@ -21,12 +21,19 @@ extension Controller {
     /// - Returns: a snapshot to be written by whatever thread, and then handed to `finish`.
     public func beginMaintenance() -> SnapshotJob? {
         sessions.tick()
+        if let job = beginPortableSnapshot() { return job }
         guard isRunning, let since = snapshotState.dirtySinceMilliseconds else { return nil }
         let age = Int64(timeSource.monotonicNanoseconds() / 1_000_000 - since)
         let byteCount = quorum.log.log.byteCount - snapshotState.byteCountBefore
         guard byteCount >= configuration.snapshotByteCount || age >= configuration.snapshotMilliseconds
         else { return nil }
         return beginSnapshot()
+    }
+
+    /// Begins a snapshot if the log has records after the last one that Kafka cannot read. Kafka starts from
+    /// the newest snapshot, so it never gets to those before it.
+    public func beginPortableSnapshot() -> SnapshotJob? {
+        committed.unportableEndOffset > snapshotState.endOffset ? beginSnapshot() : nil
     }
 
     /// Takes over a snapshot that has been written.

@@ -160,12 +160,6 @@ public final class Controller {
         return true
     }
 
-    private var bootstrapRecords: [MetadataRecord] {
-        ClusterFeature.initial(at: configuration.metadataVersion).map {
-            .featureLevel(FeatureLevelRecord(name: $0.feature.rawValue, featureLevel: $0.level))
-        }
-    }
-
     /// Takes part in the quorum, as one of several: follows whoever leads, or leads.
     public func start() throws(ControllerError) {
         state = .standby
@@ -184,15 +178,17 @@ public final class Controller {
     private func activate() {
         pendingImage = image
         state = .active
-        var own: [[MetadataRecord]] = []
-        if committed.transaction.isOpen { own.append([.abortTransaction(AbortTransactionRecord())]) }
-        if image.isEmpty {
-            // Users come in one batch with the features: after a crash there are all of them or none.
-            let users = quorum.log.bootstrapCredentials.records
-            own += users.isEmpty ? bootstrapRecords.map { [$0] } : [bootstrapRecords + users]
+        quorum.namesDisksByItself = !image.isAdoptedFromKafka
+        var own: [Decision<Void>] = []
+        if committed.transaction.isOpen {
+            own.append(Decision((), records: [.abortTransaction(AbortTransactionRecord())]))
         }
-        for records in own {
-            do { try append(Decision((), records: records)) { _ in } } catch {
+        if image.isEmpty { own.append(Decision((), records: bootstrapRecords)) }
+        // Earlier releases turned on eligible leader replicas without a minimum for all brokers.
+        own.append(
+            Decision((), records: ClusterMinimum.records(following: [], image, policy), isAtomic: false))
+        for decision in own {
+            do { try append(decision) { _ in } } catch {
                 logger.log(.error, "the controller cannot begin", [LogField("reason", error)])
             }
         }
@@ -220,6 +216,7 @@ public final class Controller {
         let decision: Decision<Command.Outcome>
         do {
             decision = try command.decide(pendingImage, &context)
+            if decision.raisesKRaftVersion { try raiseKRaftVersion() }
         } catch {
             generator = context.generator
             decided(.failure(error))
@@ -383,15 +380,15 @@ extension Controller: QuorumDriverDelegate {
         _ done: [Pending], upTo offset: Offset, noting delta: inout MetadataDelta
     ) -> [MetadataRecord] {
         let records = done.flatMap(\.records)
+        committed.lastTimestamp = Timestamp(timeSource.wallClockMilliseconds())
         for record in records {
             do {
-                try committed.image.apply(record, noting: &delta)
+                try committed.apply(record, noting: &delta)
             } catch {
                 invariantFailed("a committed record does not fit the image: \(error)")
             }
         }
         committed.endOffset = offset
-        committed.lastTimestamp = Timestamp(timeSource.wallClockMilliseconds())
         return records
     }
 

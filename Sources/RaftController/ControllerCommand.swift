@@ -42,6 +42,8 @@ public struct Decision<Outcome: Sendable>: Sendable {
     public var outcome: Outcome
     /// Whether the records must be committed as a whole. If not, a crash may leave the first of them.
     public var isAtomic: Bool
+    /// The quorum keeps this feature level itself, in control records.
+    var raisesKRaftVersion = false
 
     public init(_ outcome: Outcome, records: [MetadataRecord] = [], isAtomic: Bool = true) {
         self.records = records

@@ -20,8 +20,8 @@ public struct ControllerConfiguration: Sendable {
     /// Nodes that may know the quorum, for a node that does not.
     public var bootstrapNodes: [Int32] = []
     public var times = QuorumTimes()
-    /// What a new cluster agrees on.
-    public var metadataVersion = MetadataVersion.standard
+    /// `dmq.new.cluster.features`. Nil: those of `bootstrap.checkpoint`, or else the default.
+    public var initialFeatures: InitialFeatures?
     /// `metadata.log.max.record.bytes.between.snapshots`.
     public var snapshotByteCount: Int64 = 20 << 20
     /// `metadata.log.max.snapshot.interval.ms`: a snapshot is made when something is not in one for so long.

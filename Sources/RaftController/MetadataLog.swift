@@ -17,6 +17,10 @@ public struct LoadedMetadata: Sendable {
     var voters: [KRaftVoter]?
     /// Where the image began.
     public var snapshot: MetadataSnapshotID?
+    /// When brokers were fenced last; for those that are fenced in the snapshot, its time.
+    var fenceTimes: [Int32: Timestamp] = [:]
+    /// The offset after the last record that was replayed and that Kafka cannot read.
+    var unportableEndOffset = Offset.zero
 }
 
 /// `__cluster_metadata-0`: the log that holds the cluster's metadata, with its snapshots. Owned by the
@@ -161,13 +165,13 @@ public final class MetadataLog {
             let first = metadata.endOffset
             let next = try forEachBatch(from: first, below: end) { buffer, header in
                 let batch = buffer.bytes(0..<header.byteCount)
+                metadata.lastTimestamp = max(metadata.lastTimestamp, header.maxTimestamp)
                 try MetadataBatch.forEach(in: batch, header: header, decompressor: decompressor) {
                     (entry, offset) throws(MetadataBatchError) in
                     // A snapshot may end inside a batch that another implementation wrote.
                     if offset < first || offset >= end { return }
                     try metadata.take(entry, at: offset, noting: &delta, applied)
                 }
-                metadata.lastTimestamp = max(metadata.lastTimestamp, header.maxTimestamp)
             }
             metadata.endOffset = max(first, min(next, end))
         }
@@ -231,17 +235,4 @@ public final class MetadataLog {
     }
 
     var now: Timestamp { Timestamp(lane.timeSource.wallClockMilliseconds()) }
-}
-
-extension LoadedMetadata {
-    mutating func take(
-        _ entry: MetadataEntry, at offset: Offset, noting delta: inout MetadataDelta,
-        _ applied: (MetadataRecord) -> Void
-    ) throws(MetadataBatchError) {
-        guard case .record(let record) = entry else { return }
-        for record in transaction.take(record) {
-            do { try image.apply(record, noting: &delta) } catch { throw .image(offset: offset, error) }
-            applied(record)
-        }
-    }
 }

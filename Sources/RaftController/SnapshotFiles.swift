@@ -87,8 +87,12 @@ struct SnapshotFiles {
             }
             let voters = reader.voters
             let (image, timestamp) = try reader.finish()
-            return LoadedMetadata(
+            var loaded = LoadedMetadata(
                 image: image, endOffset: id.endOffset, lastTimestamp: timestamp, voters: voters, snapshot: id)
+            for broker in image.brokers.sorted where broker.isFenced {
+                loaded.fenceTimes[broker.id] = timestamp
+            }
+            return loaded
         } catch let error as IOError {
             throw .io(error)
         } catch let error as MetadataSnapshotError {

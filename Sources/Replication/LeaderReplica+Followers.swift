@@ -275,8 +275,11 @@ extension LeaderReplica {
         guard inSync.pending?.proposal == proposal else { return }
         switch outcome {
         case .accepted(let epoch, let partitionEpoch, let replicas):
-            // A removal begins a new leader epoch: the metadata will say so.
-            guard epoch == leaderEpoch, takeInSync(replicas, partitionEpoch: partitionEpoch) else {
+            // A removal counts when the metadata have it: the controller may have decided it with a greater
+            // `min.insync.replicas` than is known here, and takes the removed replica for complete then.
+            guard epoch == leaderEpoch, inSync.committed.allSatisfy(replicas.contains),
+                takeInSync(replicas, partitionEpoch: partitionEpoch)
+            else {
                 return inSync.retry(at: now + context.settings.maximumLag)
             }
             inSync.finish()

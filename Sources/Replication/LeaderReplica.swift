@@ -13,9 +13,10 @@ public import SystemIO
 public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var log: PartitionLog
     public internal(set) var assignment: PartitionAssignment
-    /// Where this broker's log ended when its leader epoch began. While the high watermark is below, the
-    /// leader does not know yet how much of its log is committed (KIP-207).
+    /// Where this broker's log ended when its leader epoch began.
     public private(set) var leaderEpochStartOffset: Offset
+    /// Where it ended when this broker became the leader, which may be several epochs ago.
+    private let electionOffset: Offset
     /// This broker.
     let nodeID: Int32
     let context: ReplicaContext
@@ -46,6 +47,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         self.context = context
         inSync = InSyncReplicas(assignment.inSyncReplicas, partitionEpoch: assignment.partitionEpoch)
         leaderEpochStartOffset = log.logEndOffset
+        electionOffset = log.logEndOffset
         toldEndOffset = log.writtenEndOffset
         toldStartOffset = log.logStartOffset
         log.observer = observer
@@ -65,6 +67,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     public var topicID: TopicID { assignment.topicID }
     public var leaderEpoch: LeaderEpoch { assignment.leaderEpoch }
     public var topicNumber: Int { assignment.topicNumber }
+
+    /// False while an earlier leader may have told consumers a greater high watermark (KIP-207).
+    public var knowsHighWatermark: Bool { log.highWatermark >= electionOffset }
 
     var isSynced: Bool { log.configuration.durability == .synced }
 

@@ -30,6 +30,7 @@ final class ReplicaContext {
     /// Something waits to be sent.
     var hasEffects = false
     var inSyncChanges = InSyncChanges()
+    var lostRecords = LostRecords()
     private var lastNumber: UInt64 = 0
 
     init(logger: Logger, throttles: ReplicationThrottles) {

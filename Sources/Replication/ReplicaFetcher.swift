@@ -354,7 +354,7 @@ final class ReplicaFetcher {
                 replica.fetchState.hasRefused = false
             case .diverging(let diverging):
                 guard asked.lastFetchedEpoch == log.latestLeaderEpoch else { return }
-                try replica.truncate(to: diverging)
+                try context.truncate(replica, to: diverging, now: now)
             case .failed(.offsetOutOfRange):
                 let start = fetched.logStartOffset
                 guard start > log.logEndOffset || start >= .zero && log.logStartOffset == log.logEndOffset

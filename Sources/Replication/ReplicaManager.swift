@@ -61,6 +61,8 @@ public final class ReplicaManager {
 
     public var inSyncChanges: InSyncChanges { context.inSyncChanges }
 
+    public var lostRecords: LostRecords { context.lostRecords }
+
     /// All partitions that are led here, in no order.
     public var leaders: [LeaderReplica] {
         replicas.values.compactMap { if case .leader(let leader) = $0 { leader } else { nil } }

@@ -18,6 +18,13 @@ struct ClusterProblemsTests {
         #expect(found(free: -1, total: -1) == [])
     }
 
+    @Test("lost committed records are a severe problem")
+    func lostRecords() {
+        var problems = ClusterProblems()
+        for count in [0, 20] as [Int64] { problems.noteLost(recordCount: count, in: "/data", ofBroker: 1) }
+        #expect(problems.all.map(\.isSevere) == [true])
+    }
+
     @Test("severe problems come first, each with what to do")
     func order() {
         var problems = ClusterProblems()

@@ -343,14 +343,14 @@ extension AcknowledgedOperation {
         AcknowledgedOperation(.updateFeatures) { context in
             let answer = try context.client.ask(
                 UpdateFeaturesRequest(featureUpdates: [
-                    .init(feature: "transaction.version", maxVersionLevel: 1, upgradeType: 1)
+                    .init(feature: "metadata.version", maxVersionLevel: 26, upgradeType: 1)
                 ]), version: 1)
             try acknowledged(answer.errorCode)
             return {
                 let known = try $0.client.ask(
                     APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"), version: 3)
-                let feature = known.finalizedFeatures.first { $0.name == "transaction.version" }
-                #expect(feature?.maxVersionLevel == 1)
+                let feature = known.finalizedFeatures.first { $0.name == "metadata.version" }
+                #expect(feature?.maxVersionLevel == 26)
             }
         },
         AcknowledgedOperation(.coordinate) { context in

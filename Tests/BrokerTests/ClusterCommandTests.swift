@@ -103,7 +103,7 @@ struct ClusterCommandTests {
 
     @Test("features are told, checked and changed, all of them or none", arguments: [0, 1, 2] as [Int16])
     func features(version: Int16) throws {
-        let node = try TestNode()
+        let node = try TestNode([("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         func told() throws -> [String: Int16] {
             let answer = try client.ask(

@@ -84,7 +84,8 @@ struct NewLeaderTests {
         let led = try LedPartition()
         try led.produce(count: 5)
         #expect(try led.list(Self.latest).offset == .zero)
-        led.lead(epoch: 1)
+        // Another broker has led in between.
+        led.lead(epoch: 2)
         #expect(try led.list(Self.latest).errorCode == .offsetNotAvailable)
         #expect(try led.list(Self.latest, version: 4).errorCode == .leaderNotAvailable)
         // There may be a committed record of this time that the leader does not know to be committed.
@@ -97,6 +98,15 @@ struct NewLeaderTests {
         try led.follow(to: 5)
         #expect(try led.list(Self.latest).offset == Offset(5))
         #expect(try led.list(1000).offset == .zero)
+    }
+
+    @Test("a leader that stays knows the latest offset in a new epoch, with records in flight")
+    func sameLeader() throws {
+        let led = try LedPartition()
+        try led.produce(count: 5)
+        led.lead(epoch: 1)
+        let answer = try led.list(Self.latest)
+        #expect(answer.errorCode == .none && answer.offset == .zero)
     }
 
     @Test("tools get the log end offset, and how far the followers are")

@@ -384,7 +384,7 @@ struct TransactionTests {
         #expect(strange.unknownStateFilters == ["Nowhere"] && strange.transactionStates.isEmpty)
         let told = try client.ask(
             APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"), version: 4)
-        #expect(told.finalizedFeatures.first { $0.name == "transaction.version" } == nil)
+        #expect(told.finalizedFeatures.first { $0.name == "transaction.version" }?.maxVersionLevel == 2)
         node.stop()
     }
 }

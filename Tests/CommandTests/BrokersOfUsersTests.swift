@@ -31,13 +31,22 @@ struct BrokersOfUsersTests {
         }
         #expect(try level("kraft.version") == 1)
         #expect(
-            try broker.dmq("cluster", "features", "--set", "metadata.version=22", "--dry-run").status == 0)
-        #expect(try level() == 21)
-        #expect(try broker.dmq("cluster", "features", "--set", "metadata.version=22").status == 0)
-        #expect(try level() == 22)
+            try broker.dmq("cluster", "features", "--set", "metadata.version=26", "--dry-run").status == 0)
+        #expect(try level() == 25)
+        #expect(try broker.dmq("cluster", "features", "--set", "metadata.version=26").status == 0)
+        #expect(try level() == 26)
         let back = try broker.dmq("cluster", "features", "--set", "metadata.version=21")
         #expect(back.status == 1 && back.errors.contains("INVALID_UPDATE_VERSION"))
         #expect(try broker.dmq("cluster", "features", "--set", "metadata.version").status == 2)
+    }
+
+    @Test("health advises a cluster with lower feature levels to raise them, and does not fail")
+    func advice() throws {
+        let broker = try BrokerProcess()
+        try broker.dmq("cluster", "features", "--set", "transaction.version=0", "--downgrade")
+        let health = try broker.dmq("cluster", "health")
+        #expect(health.status == 0 && health.lines.last?.hasPrefix("all is well") == true)
+        #expect(health.text.contains("run dmq cluster features --set transaction.version=2"))
     }
 
     @Test("a broker is listed, cordoned and let go; the last one cannot be drained or forgotten")

@@ -167,11 +167,11 @@ struct BrokerCommandTests {
         #expect(try alter([1: nil], topic: TopicID(UniqueID(high: 1, low: 1))) == .unknownTopicID)
         #expect(try alter([1: nil]) == nil)
         #expect(image.topics[id, 0]?.inSyncReplicas == [1])
-        #expect(image.topics[id, 0]?.leaderEpoch == LeaderEpoch(1))
-        #expect(try alter([1: nil, 2: 2], leaderEpoch: 1) == .invalidUpdateVersion)
-        #expect(try alter([2: 2, 1: 1], leaderEpoch: 1, partitionEpoch: 1) == nil)
+        #expect(image.topics[id, 0]?.leaderEpoch == LeaderEpoch(0))
+        #expect(try alter([1: nil, 2: 2]) == .invalidUpdateVersion)
+        #expect(try alter([2: 2, 1: 1], partitionEpoch: 1) == nil)
         #expect(image.topics[id, 0]?.inSyncReplicas == [1, 2])
-        #expect(image.topics[id, 0]?.leaderEpoch == LeaderEpoch(1))
+        #expect(image.topics[id, 0]?.leaderEpoch == LeaderEpoch(0))
     }
 
     @Test("quotas are checked as Kafka does")

@@ -107,6 +107,24 @@ final class ControllerFixture {
     }
 }
 
+/// Writes records as another implementation or an earlier release did.
+struct WriteRecords: ControllerCommand {
+    let records: [MetadataRecord]
+
+    func decide(_ image: MetadataImage, _ context: inout DecisionContext) -> Decision<Void> {
+        Decision((), records: records)
+    }
+}
+
+extension ControllerFixture {
+    /// Kills the process and starts another.
+    func restart() throws -> Process {
+        var generator = SeededGenerator(seed: 1)
+        disk.killProcesses(&generator)
+        return try start()
+    }
+}
+
 enum FixtureError: Error { case noAnswer }
 
 /// Follows the metadata as a lane does.

@@ -21,7 +21,7 @@ struct ControllerTests {
         let fixture = ControllerFixture()
         let process = try fixture.start()
         let image = process.controller.image
-        #expect(image.metadataVersion == .standard)
+        #expect(image.features == InitialFeatures.kafka40.levels)
         let broker = try #require(image.brokers[1])
         #expect(!broker.isFenced)
         #expect(broker.endpoints == [NodeEndpoint(name: "PLAINTEXT", host: "localhost", port: 9092)])
@@ -109,6 +109,26 @@ struct ControllerTests {
         let raised = try #require(third.controller.image.topics["a"]).partitions
         #expect(raised.map(\.leaderEpoch) == [LeaderEpoch(1), LeaderEpoch(1), LeaderEpoch(1)])
         #expect(raised.map(\.leader) == [1, 1, 1])
+    }
+
+    @Test("a node that starts learns from the log or a snapshot how long brokers have been fenced")
+    func fenceTimes() throws {
+        let fixture = ControllerFixture()
+        var process = try fixture.start()
+        let brokers = [2, 3].map { RegisterBrokerRecord(brokerID: $0, brokerEpoch: 1, fenced: $0 == 3) }
+        try process.run(WriteRecords(records: brokers.map { .registerBroker($0) }))
+        fixture.clock.advance(milliseconds: 60_000)
+        _ = try process.run(FenceBroker(brokerID: 2))
+        fixture.clock.advance(milliseconds: 3_000)
+        // The simulated disk takes its time.
+        func seconds() -> [Int32: Int64] { process.controller.fencedMilliseconds.mapValues { $0 / 1_000 } }
+        #expect(seconds() == [2: 3])
+        process = try fixture.restart()
+        #expect(seconds() == [2: 3])
+        #expect(process.controller.writeSnapshot())
+        fixture.clock.advance(milliseconds: 2_000)
+        process = try fixture.restart()
+        #expect(seconds()[2] == 2)
     }
 
     @Test("the log of another quorum is refused")

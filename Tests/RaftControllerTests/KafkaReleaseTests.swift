@@ -1,6 +1,9 @@
+import Base
 import ClusterMetadata
 import KafkaProtocol
+import LogStorage
 import RecordFormat
+import SimulationKit
 import SystemIO
 import Testing
 
@@ -74,7 +77,9 @@ struct KafkaReleaseTests {
 
     @Test("The log of a new cluster has nothing that Kafka does not accept", arguments: KafkaRelease.all)
     func standard(_ release: KafkaRelease) throws {
-        let process = try ControllerFixture().start()
+        let fixture = ControllerFixture()
+        if release.name == "3.9" { fixture.configuration.initialFeatures = .kafka39 }
+        let process = try fixture.start()
         _ = try process.run(
             CreateTopics(topics: [.init(name: "a", partitionCount: 3), .init(name: "b", partitionCount: 1)]))
         _ = try process.run(AlterConfigurations([.init(.topic("a"), ["retention.ms": "1000"])]))
@@ -96,21 +101,33 @@ struct KafkaReleaseTests {
         }
     }
 
-    @Test(
-        "New clusters have the features that Kafka turns on with their metadata version",
-        arguments: [(21, 0, 0), (23, 0, 0), (24, 2, 0), (26, 2, 1), (33, 2, 1)] as [(Int16, Int16, Int16)])
-    func initialLevels(_ version: Int16, _ transactions: Int16, _ eligibleLeaders: Int16) throws {
+    @Test("A new cluster has eligible leader replicas and transaction.version 2")
+    func initialLevels() throws {
+        let image = try ControllerFixture().start().controller.image
+        #expect(image.tracksEligibleLeaders && image.level(of: .transactionVersion) == 2)
+    }
+
+    @Test("A cluster keeps the levels that it was formatted with, at the first start and at later ones")
+    func formatted() throws {
         let fixture = ControllerFixture()
-        fixture.configuration.metadataVersion = MetadataVersion(version)
-        let image = try fixture.start().controller.image
-        #expect(image.metadataVersion == MetadataVersion(version))
-        #expect(image.level(of: .transactionVersion) == transactions)
-        #expect(image.level(of: .eligibleLeaderReplicasVersion) == eligibleLeaders)
+        let fileSystem = fixture.disk.mount()
+        try LogStore(
+            LogStoreConfiguration(directoryPaths: ["/data"]), fileSystem: fileSystem,
+            timeSource: fixture.clock, logger: .silent, newID: { UniqueID(high: 1, low: 1) }
+        ).markCleanShutdown()
+        try BootstrapCheckpoint.write([], features: .kafka39, in: "/data", fileSystem, now: Timestamp(1))
+        #expect(try fixture.start().controller.image.features == ["metadata.version": 21])
+        var generator = SeededGenerator(seed: 1)
+        fixture.crash(&generator)
+        fixture.configuration.initialFeatures = .kafka40
+        #expect(try fixture.start().controller.image.features == ["metadata.version": 21])
     }
 
     @Test("A feature is not turned on before the metadata version that it depends on")
     func dependencies() throws {
-        let process = try ControllerFixture().start()
+        let fixture = ControllerFixture()
+        fixture.configuration.initialFeatures = .kafka39
+        let process = try fixture.start()
         let feature = ClusterFeature.eligibleLeaderReplicasVersion.rawValue
         let refusal = #expect(throws: CommandRefusal.self) {
             try process.run(UpdateFeatures([.init(feature, level: 1)]))

@@ -142,9 +142,12 @@ struct FollowersOfLeaderTests {
         #expect(waiter.finished == [])
         fixture.manager.finish(proposal, .superseded, now: .seconds(11))
         #expect(waiter.finished == [])
-        // The removal begins a new leader epoch.
+        // The response may overtake a change of min.insync.replicas, so only the metadata count.
+        fixture.manager.finish(
+            proposal, .accepted(leaderEpoch: LeaderEpoch(0), partitionEpoch: 1, inSyncReplicas: [1]),
+            now: .seconds(11))
+        #expect(waiter.finished == [])
         var assignment = leader.assignment
-        assignment.leaderEpoch = LeaderEpoch(1)
         assignment.partitionEpoch = 1
         assignment.inSyncReplicas = [1]
         fixture.manager.apply(assignment, nodeID: 1)

@@ -214,6 +214,27 @@ struct ReplicaFetcherTests {
         #expect(try follower.poll().partitions.map(\.lastFetchedEpoch) == [LeaderEpoch.none])
     }
 
+    @Test("records below the high watermark that are cut off count as lost, and are logged as an error")
+    func lostRecords() throws {
+        let follower = try FollowerFixture()
+        let manager = follower.fixture.manager
+        _ = try follower.follow(epoch: 5)
+        for offset in [0, 3, 6] as [Int64] {
+            follower.answer(try follower.poll(), follower.records(3, at: offset, epoch: 1), highWatermark: 6)
+        }
+        func cut(to offset: Int64) throws {
+            let diverging = DivergingEpoch(epoch: LeaderEpoch(1), endOffset: Offset(offset))
+            follower.answer(try follower.poll(), .diverging(diverging))
+        }
+        try cut(to: 6)
+        #expect(manager.lostRecords.count == 0 && follower.fixture.sink.lines(atLeast: .error).isEmpty)
+        try cut(to: 3)
+        #expect(manager.lostRecords.count == 3)
+        #expect(follower.fixture.sink.lines(atLeast: .error).map { $0.contains("events-0") } == [true])
+        #expect(manager.lostRecords.recentCounts(now: .seconds(86_399)) == ["/data": 3])
+        #expect(manager.lostRecords.recentCounts(now: .seconds(86_400)).isEmpty)
+    }
+
     @Test("the epoch of a leader that never appended is forgotten when the next one does not know it")
     func emptyEpoch() throws {
         let follower = try FollowerFixture()

@@ -14,6 +14,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader"
+      - alert: DmqRecordsLost
+        # Not increase(): the loss may precede the first scrape after a restart.
+        expr: dmq_lost_committed_records_total > 0 unless dmq_lost_committed_records_total == dmq_lost_committed_records_total offset 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has cut off committed records that a new leader lacked"
       - alert: DmqNoController
         expr: sum by (job) (dmq_controller_active) < 1
         for: 1m

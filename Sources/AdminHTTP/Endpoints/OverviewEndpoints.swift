@@ -26,7 +26,13 @@ enum OverviewEndpoints {
                 SchemaField("receivedBytes", .count, "of this node since its start"),
                 SchemaField("sentBytes", .count, "of this node since its start"),
                 SchemaField("problems", .list(.named("Problem"))),
+                SchemaField(
+                    "advice", .list(.named("Advice")), "what higher feature levels would protect against"),
             ])
+        ),
+        (
+            "Advice",
+            .object([SchemaField("message", .text), SchemaField("hint", .text, "what to do")])
         ),
         (
             "LogDirectory",
@@ -78,7 +84,12 @@ enum OverviewEndpoints {
             problems.look(
                 at: directory.result.logDir, ofBroker: directory.broker, isOffline: directory.isOffline,
                 free: directory.result.usableBytes, total: directory.result.totalBytes)
+            problems.noteLost(
+                recordCount: directory.result.lostRecordCount, in: directory.result.logDir,
+                ofBroker: directory.broker)
         }
+        let advice = FeatureAdvice.all(
+            levels: status.controller?.features ?? [:], brokerCount: cluster.brokers.count)
         let known = status.controller?.brokers ?? [:]
         func sum(_ value: (LaneStatus) -> Int) -> Int { status.lanes.reduce(0) { $0 + value($1) } }
         return HTTPAnswer.json { json in
@@ -101,14 +112,27 @@ enum OverviewEndpoints {
             json.field("requestCount", sum { $0.counters.requests.value })
             json.field("receivedBytes", sum { $0.counters.bytesIn.value })
             json.field("sentBytes", sum { $0.counters.bytesOut.value })
-            json.array("problems") { json in
-                for problem in problems.all {
-                    json.object { json in
-                        json.field("severity", problem.isSevere ? "ERROR" : "WARNING")
-                        json.field("subject", problem.subject.rawValue)
-                        json.field("message", problem.message)
-                        json.field("hint", problem.hint)
-                    }
+            write(problems, advice, &json)
+        }
+    }
+
+    private static func write(_ problems: ClusterProblems, _ advice: [FeatureAdvice], _ json: inout JSONText)
+    {
+        json.array("problems") { json in
+            for problem in problems.all {
+                json.object { json in
+                    json.field("severity", problem.isSevere ? "ERROR" : "WARNING")
+                    json.field("subject", problem.subject.rawValue)
+                    json.field("message", problem.message)
+                    json.field("hint", problem.hint)
+                }
+            }
+        }
+        json.array("advice") { json in
+            for one in advice {
+                json.object { json in
+                    json.field("message", "Upgrade advised: \(one.risk).")
+                    json.field("hint", "Run \(one.command). \(FeatureAdvice.caveat).")
                 }
             }
         }

@@ -46,6 +46,17 @@ final class ControllerAccess: @unchecked Sendable {
         if !isSent { work(nil) }
     }
 
+    /// Writes a snapshot that Kafka needs to start on this directory, if that has not been done yet. For a
+    /// node that stops; not from a lane.
+    func writePortableSnapshot() {
+        let job: SnapshotJob? = BlockingCall.wait { done in
+            perform { done($0?.controller.beginPortableSnapshot()) }
+        }
+        guard let job else { return }
+        job.write()
+        perform { $0?.controller.finish(job) }
+    }
+
     /// Has this node's controller decide a command.
     ///
     /// - Parameters:

@@ -86,6 +86,11 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         return nil
     }
 
+    var currentMetadata: CurrentMetadata {
+        CurrentMetadata(
+            image: image, endOffset: committedOffset, fencedMilliseconds: controller.fencedMilliseconds)
+    }
+
     /// Hands the metadata to the lanes from now on.
     /// - Parameter known: the metadata that the lanes have.
     func publish(since known: MetadataImage) {
@@ -93,6 +98,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         updatePolicy()
         feed.start(image, upTo: controller.committedOffset, since: known)
         updateQuorumState()
+        checkMinimumInSync()
         tokenUpkeep.begin()
         if image.brokers.sorted.contains(where: { $0.id != core.nodeID }) { meetOthers() }
     }
@@ -136,11 +142,14 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         return .node(leader, address)
     }
 
+    private var hasCaughtUp: Bool { feed.quorum.hasCaughtUp || controller.hasReachedEpoch }
+
     private func updateQuorumState() {
         feed.publish(
             QuorumState(
                 isControllerElsewhere: !controller.isActive && !controller.isOnlyVoter,
-                leaderID: controller.leaderID, kraftVersion: controller.kraftVersion))
+                leaderID: controller.leaderID, kraftVersion: controller.kraftVersion,
+                hasCaughtUp: hasCaughtUp))
     }
 
     func leadershipChanged(leaderID: Int32?, isActive: Bool) {
@@ -258,7 +267,9 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     }
 
     private func metadataMoved() {
-        if controller.kraftVersion != feed.quorum.kraftVersion { updateQuorumState() }
+        if controller.kraftVersion != feed.quorum.kraftVersion || hasCaughtUp != feed.quorum.hasCaughtUp {
+            updateQuorumState()
+        }
         membership.metadataMoved()
     }
 
@@ -267,6 +278,19 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         let settings = core.configuration.settings.overridden(by: controller.image, nodeID: core.nodeID)
         controller.policy = BrokerConfiguration.policy(settings)
         mutations.update(controller.image.clientQuotas)
+    }
+
+    /// The controller has written the value for all brokers unasked, so an operator may expect the file's.
+    private func checkMinimumInSync() {
+        let name = TopicSettings.minimumInSyncReplicas.name
+        let settings = core.configuration.settings
+        let own = String(settings[TopicSettings.minimumInSyncReplicas])
+        guard image.tracksEligibleLeaders, settings.isSet(named: name),
+            let stored = image.configurations[.allBrokers][name], stored != own
+        else { return }
+        core.logger.log(
+            .warn, "min.insync.replicas of this node has no effect: the cluster has a value for all brokers",
+            [LogField("node", own), LogField("cluster", stored), LogField("hint", "dmq config set")])
     }
 
     /// Writes a snapshot if one is due. About once a second.

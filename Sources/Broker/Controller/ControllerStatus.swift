@@ -32,6 +32,8 @@ public struct ControllerStatus: Sendable {
     public let fencedBrokerCount: Int
     public let topicCount: Int
     public let partitionCount: Int
+    /// The levels of the features that are on, without `kraft.version`.
+    public let features: [String: Int16]
 }
 
 extension ControllerHost {
@@ -46,7 +48,7 @@ extension ControllerHost {
             committedOffset: controller.committedOffset.rawValue, endOffset: controller.endOffset.rawValue,
             failure: controller.failure, brokerCount: image.brokers.count,
             fencedBrokerCount: image.brokers.sorted.count(where: \.isFenced), topicCount: image.topics.count,
-            partitionCount: image.topics.partitionCount)
+            partitionCount: image.topics.partitionCount, features: image.features)
     }
 
     private func status(of broker: BrokerImage) -> BrokerStatus {

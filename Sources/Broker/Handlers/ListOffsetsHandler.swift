@@ -115,7 +115,7 @@ enum ListOffsetsHandler {
             // the records before that are committed. Offsets of consumers must not go back (KIP-207).
             let isAtEnd = question.timestamp == Special.latest || answer.offset < .zero
             if question.replicaID == consumerID, isAtEnd, question.timestamp != Special.latestTiered,
-                answer.errorCode == .none, leader.log.highWatermark < leader.leaderEpochStartOffset
+                answer.errorCode == .none, !leader.knowsHighWatermark
             {
                 return Answer(errorCode: question.notAvailable)
             }

@@ -3,6 +3,7 @@ internal import KafkaProtocol
 internal import LogStorage
 internal import RaftController
 internal import RecordFormat
+internal import Replication
 internal import SystemIO
 
 /// DescribeLogDirs and AlterReplicaLogDirs: the content and free space of the log directories, and moves
@@ -39,14 +40,18 @@ enum LogDirectoryHandlers {
                 })
         }
         context.broker.gatherFromAll { broker in
-            replicas(of: broker, wanted)
+            (
+                replicas: replicas(of: broker, wanted),
+                lost: broker.core.replicas.lostRecords.recentCounts(now: broker.core.monotonicTime)
+            )
         } done: { answers in
-            let byDirectory = Dictionary(grouping: answers.joined(), by: \.directoryPath)
-            context.respond(
-                DescribeLogDirsResponse(
-                    results: context.core.configuration.directoryPaths.map {
-                        describe($0, byDirectory[$0] ?? [], context)
-                    }))
+            let byDirectory = Dictionary(grouping: answers.flatMap(\.replicas), by: \.directoryPath)
+            let results = context.core.configuration.directoryPaths.map { path in
+                var result = describe(path, byDirectory[path] ?? [], context)
+                result.lostRecordCount = answers.reduce(0) { $0 + ($1.lost[path] ?? 0) }
+                return result
+            }
+            context.respond(DescribeLogDirsResponse(results: results))
         }
     }
 

@@ -6,6 +6,7 @@ internal import RaftController
 internal import RecordFormat
 internal import Security
 internal import Settings
+internal import Transport
 
 /// Metadata and DescribeCluster: the topics of the cluster and the addresses of its nodes.
 enum MetadataHandler {
@@ -28,6 +29,10 @@ enum MetadataHandler {
     private static let noticeMilliseconds: Int64 = 5
 
     private static func metadata(_ request: MetadataRequest, _ context: RequestContext) {
+        // A broker has caught up when it begins. A controller alone begins at once, and would omit brokers.
+        guard context.core.quorum.hasCaughtUp || context.core.configuration.roles.contains(.broker) else {
+            return context.connection.close(because: "the node is starting")
+        }
         let state = context.connection.context as? ConnectionState
         let asksAgain = state?.hasAskedForMetadata ?? false
         state?.hasAskedForMetadata = true

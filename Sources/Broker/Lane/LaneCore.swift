@@ -174,6 +174,8 @@ struct QuorumState: Sendable, Equatable {
     var leaderID: Int32?
     /// The level of the feature `kraft.version`, which the quorum keeps itself.
     var kraftVersion: Int16 = 0
+    /// Since its start the node has replayed the metadata up to the epoch of a leader.
+    var hasCaughtUp = false
 }
 
 extension SettingValues {

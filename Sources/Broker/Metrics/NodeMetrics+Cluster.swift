@@ -29,6 +29,10 @@ extension NodeMetrics {
             "dmq_isr_expansions_total", .counter, "partitions led here that got an in-sync replica back",
             lanes.reduce(0) { $0 + $1.inSyncChanges.expansionCount })
         writer.write(
+            "dmq_lost_committed_records_total", .counter,
+            "committed records that replicas here cut off, because a new leader lacked them",
+            lanes.reduce(0) { $0 + $1.lostRecordCount })
+        writer.write(
             "dmq_replication_sent_bytes_total", .counter, "bytes of records sent to followers",
             lanes.reduce(0) { $0 + $1.counts.replicatedByteCount.sent })
         writer.write(

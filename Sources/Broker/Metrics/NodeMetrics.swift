@@ -80,6 +80,7 @@ struct LaneSample: Sendable {
     let sendTimes: HistogramTable
     let syncTimes: [(path: String, times: HistogramTable)]
     let inSyncChanges: InSyncChanges
+    let lostRecordCount: Int
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
@@ -90,6 +91,7 @@ struct LaneSample: Sendable {
         sendTimes = lane.core.lane.sendTimes.separated()
         syncTimes = lane.logLane.syncTimes
         inSyncChanges = lane.core.replicas.inSyncChanges
+        lostRecordCount = Int(lane.core.replicas.lostRecords.count)
         let groups = lane.groups.shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }

@@ -10,6 +10,7 @@ internal import SystemIO
 extension BrokerConfiguration {
     var controller: ControllerConfiguration {
         var result = ControllerConfiguration(nodeID: nodeID, policy: Self.policy(settings))
+        result.initialFeatures = initialFeatures
         result.snapshotByteCount = settings[BrokerSettings.snapshotBytes]
         let age = settings[BrokerSettings.snapshotMilliseconds]
         result.snapshotMilliseconds = age == 0 ? .max : age
@@ -29,6 +30,15 @@ extension BrokerConfiguration {
         result.times.request = Int64(settings[BrokerSettings.quorumRequestMilliseconds])
         result.times.retryBackoff = Int64(settings[BrokerSettings.quorumRetryMilliseconds])
         return result
+    }
+
+    /// Of a new cluster; nil unless the settings name them.
+    var initialFeatures: InitialFeatures? {
+        guard settings.isSet(BrokerSettings.initialFeatures) else { return nil }
+        return switch settings[BrokerSettings.initialFeatures] {
+        case .kafka40: .kafka40
+        case .kafka39: .kafka39
+        }
     }
 
     /// Of the metadata log.
@@ -62,9 +72,9 @@ extension BrokerConfiguration {
         policy.allowsUncleanLeaders = settings[TopicSettings.uncleanLeaderElection]
         policy.acknowledgesOnlySynced = settings[TopicSettings.durability] == .synced
         policy.copiesPartitions = copiesPartitions
+        // The controller reads the value for all brokers from the metadata, and needs the one below it.
         policy.minimumInSyncReplicas =
-            TopicSettingValues(broker: settings, own: [:], replicationFactor: 2)[
-                TopicSettings.minimumInSyncReplicas]
+            settings.replacing(.allBrokers, with: [:]).values[TopicSettings.minimumInSyncReplicas]
         return policy
     }
 

@@ -295,15 +295,16 @@ public final class BrokerNode: @unchecked Sendable {
         }
         let done = WorkersDone(count: lanes.all.count + 1)
         let isSent = lanes.first.perform { [self] _ in
+            let current = controller.host?.currentMetadata
             for lane in lanes.all {
                 lane.perform { lane in
                     for one in recovered[lane.index] ?? [] { lane.adopt(one) }
-                    lane.begin(image)
+                    if let current { lane.begin(image, thenTake: current) }
                     done.finishOne()
                 }
             }
             // Follows on each lane behind what was submitted above.
-            controller.host?.publish(since: image)
+            if let current { controller.host?.publish(since: current.image) }
             done.finishOne()
         }
         // The node was stopped before it had begun.
@@ -418,6 +419,7 @@ public final class BrokerNode: @unchecked Sendable {
         settings.copier.stop()
         checkpointer.finish()
         telemetry?.finishEncoding()
+        controller.writePortableSnapshot()
         group.stop(drainMilliseconds: configuration.drainMilliseconds)
         joiner.finish()
         resolver.finish()

@@ -1,4 +1,5 @@
 public import Base
+internal import ClusterMetadata
 internal import KafkaProtocol
 public import LogStorage
 internal import RaftController
@@ -26,7 +27,9 @@ public enum DirectoryFormat {
         for (path, id) in zip(configuration.directoryPaths, directoryIDs) { stores.directoryIDs[path] = id }
         let store = try LogStore(
             stores, fileSystem: fileSystem, timeSource: timeSource, logger: logger, newID: newID)
-        if !users.isEmpty { try write(users, configuration, fileSystem, timeSource) }
+        if !users.isEmpty || configuration.initialFeatures != nil && !hasMetadata(configuration, fileSystem) {
+            try write(users, configuration, fileSystem, timeSource)
+        }
         store.markCleanShutdown()
         return store.clusterID
     }
@@ -37,13 +40,16 @@ public enum DirectoryFormat {
     ) throws(LogStoreError) {
         let path = metadataPath(configuration)
         do throws(IOError) {
+            // Formatting again does not take the users away.
+            if users.isEmpty, try BootstrapCheckpoint.exists(in: path, fileSystem) { return }
             try BootstrapCheckpoint.write(
                 users.map { mechanism, name, credential in
                     UserScramCredentialRecord(
                         name: name, mechanism: mechanism.rawValue, salt: credential.salt,
                         storedKey: credential.storedKey, serverKey: credential.serverKey,
                         iterations: Int32(clamping: credential.iterations))
-                }, in: path, fileSystem, now: Timestamp(timeSource.wallClockMilliseconds()))
+                }, features: configuration.initialFeatures ?? .kafka40, in: path, fileSystem,
+                now: Timestamp(timeSource.wallClockMilliseconds()))
         } catch {
             throw .allOffline(reason: "\(error)")
         }

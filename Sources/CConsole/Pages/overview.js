@@ -28,7 +28,7 @@ const places = { BROKER: '#/brokers', PARTITIONS: '#/brokers', DISK: '#/brokers'
 
 export function overviewPage(view) {
     const [problems, state] = [h('section'), h('section')];
-    const known = { problems: null, standstills: null };
+    const known = { problems: null, standstills: null, advice: [] };
     view.element.append(h('div.title', h('h1', 'Overview')), problems, state);
 
     function showProblems() {
@@ -41,7 +41,8 @@ export function overviewPage(view) {
         ].sort(([one], [other]) => other - one).map(([, element]) => element);
         const isGood = notes.length === 0 && known.problems && known.standstills;
         show(problems, h('h2', 'Problems'), h('ul.notes', notes,
-            isGood && note('good', 'No problems. All brokers are online, and all groups get further.')));
+            isGood && note('good', 'No problems. All brokers are online, and all groups get further.'),
+            known.advice.map((one) => note('advice', data(one.message), data(one.hint)))));
     }
 
     let last = null;
@@ -54,6 +55,7 @@ export function overviewPage(view) {
             return show(state, refusal(error));
         }
         known.problems = now.problems;
+        known.advice = now.advice;
         showProblems();
         showState(state, now, last);
         last = now;

@@ -178,7 +178,8 @@ private enum ConfigurationPlan {
                 }
                 try checkExists(resource, image)
                 let current = image.configurations[resource]
-                let settings = try apply(resource, changes, current)
+                var settings = try apply(resource, changes, current)
+                try ClusterMinimum.enforce(in: &settings, of: resource, image, context.policy)
                 if let problem = context.policy.rules.problem(resource, settings) {
                     throw CommandRefusal(.invalidConfig, problem)
                 }

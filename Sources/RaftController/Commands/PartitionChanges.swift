@@ -48,31 +48,49 @@ enum PartitionChanges {
         }
     }
 
-    /// What changed settings bring about at once: a lower `min.insync.replicas` ends what is known about
+    /// What changed settings bring about at once: another `min.insync.replicas` ends what is known about
     /// eligible leaders, and `unclean.leader.election.enable` brings partitions without a leader online.
     static func following(
         _ settings: [MetadataRecord], _ image: MetadataImage, _ policy: CommandPolicy
     ) -> [MetadataRecord] {
-        var topics: [TopicImage]? = []
-        for case .configuration(let record) in settings where ReplicationRules.names.contains(record.name) {
-            if record.resourceType == ConfigurationResourceType.topic.rawValue {
-                topics? += image.topics[record.resourceName].map { [$0] } ?? []
-            } else {
-                topics = nil
-            }
+        let affected = topics(affectedBy: ReplicationRules.names, in: settings, image)
+        if affected.isEmpty { return [] }
+        let withNewMinimum = topics(affectedBy: [ReplicationRules.minimumSetting], in: settings, image)
+        return find(image.applying(settings), policy, in: affected.sorted().compactMap { image.topics[$0] }) {
+            $0.leader == PartitionImage.noLeader || !$0.eligibleLeaders.isEmpty
+        } _: { transition in
+            // Without a leader nothing is committed, and only the eligible replicas can end the outage.
+            transition.forgetsEligibleLeaders =
+                transition.partition.leader != PartitionImage.noLeader
+                && withNewMinimum.contains(transition.topicID)
         }
-        if topics?.isEmpty ?? false { return [] }
-        var after = image
-        for record in settings {
+    }
+
+    private static func topics(
+        affectedBy names: [String], in settings: [MetadataRecord], _ image: MetadataImage
+    ) -> Set<TopicID> {
+        var ids: Set<TopicID> = []
+        for case .configuration(let record) in settings where names.contains(record.name) {
+            guard record.resourceType == ConfigurationResourceType.topic.rawValue else {
+                return Set(image.topics.all.map(\.id))
+            }
+            if let id = image.topics.id(named: record.resourceName) { ids.insert(id) }
+        }
+        return ids
+    }
+}
+
+extension MetadataImage {
+    /// The image after records that the controller has decided.
+    func applying(_ records: [MetadataRecord]) -> MetadataImage {
+        var after = self
+        for record in records {
             do {
                 try after.apply(record)
             } catch {
-                invariantFailed("a setting does not fit the image: \(error)")
+                invariantFailed("a decided record does not fit the image: \(error)")
             }
         }
-        return find(after, policy, in: topics) { partition in
-            partition.leader == PartitionImage.noLeader || !partition.eligibleLeaders.isEmpty
-        } _: { _ in
-        }
+        return after
     }
 }

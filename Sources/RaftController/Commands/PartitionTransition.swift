@@ -61,6 +61,8 @@ struct PartitionTransition {
     var keepsLeader = false
     /// A leader that stays leads in a new epoch.
     var startsEpoch = false
+    /// Replicas that are not in sync are no longer known to have all committed records.
+    var forgetsEligibleLeaders = false
 
     /// Nothing is changed but what is overdue.
     init(
@@ -129,9 +131,10 @@ struct PartitionTransition {
         if !rules.tracksEligibleLeaders, !inSync.isEmpty {
             return CompleteReplicas(inSync: inSync, eligible: [])
         }
+        let eligible = forgetsEligibleLeaders ? [] : partition.eligibleLeaders
         let others = next.replicas.filter { replica in
             !inSync.contains(replica) && !hasLost(replica)
-                && (partition.inSyncReplicas.contains(replica) || partition.eligibleLeaders.contains(replica))
+                && (partition.inSyncReplicas.contains(replica) || eligible.contains(replica))
         }
         if rules.tracksEligibleLeaders { return CompleteReplicas(inSync: inSync, eligible: others) }
         // Eligible leaders are left from when they were tracked; until then the last in sync stays so.
@@ -228,11 +231,9 @@ struct PartitionTransition {
         }
         let last = lastKnownLeaders(choice)
         if last != partition.lastKnownLeaders { record.lastKnownEligibleLeaderReplicas = last }
-        // A replica that has left, or is not in sync any more, learns it by a new epoch: a leader that has
-        // not heard of the change is fenced.
-        let isFewer =
-            !partition.replicas.allSatisfy(next.replicas.contains)
-            || !partition.inSyncReplicas.allSatisfy(complete.inSync.contains)
+        // A new epoch fences the fetches of a replica that has left. One that is only out of sync needs none:
+        // the partition epoch fences a leader that has not heard of the change (KAFKA-15021).
+        let isFewer = !partition.replicas.allSatisfy(next.replicas.contains)
         if choice.leader != partition.leader || hasLeader && (isFewer || choice.isUnclean || startsEpoch) {
             record.leader = choice.leader
         }
@@ -250,8 +251,8 @@ struct PartitionTransition {
         if next.removing != partition.removingReplicas { record.removingReplicas = next.removing }
         guard image.metadataVersion.hasDirectories else { return }
         let directories = next.replicas.map { directory(of: $0, choice) }
-        let unchanged = next.replicas.map { partition.directory(of: $0) }
-        if directories != unchanged { record.directories = directories }
+        // Kafka keeps the list as it is unless the record has one, also when replicas leave or change places.
+        if directories != partition.directories { record.directories = directories }
     }
 
     private func directory(of replica: Int32, _ choice: Choice) -> DirectoryID {

@@ -46,17 +46,25 @@ public struct UpdateFeatures: ControllerCommand {
         let version =
             changes.first { $0.feature == MetadataVersion.featureName }.map { MetadataVersion($0.level) }
             ?? image.metadataVersion
+        var raisesKRaftVersion = false
         for change in changes {
             guard named.insert(change.feature).inserted else {
                 throw CommandRefusal(
                     .invalidRequest, "feature \(TopicName.quoted(change.feature)) is named more than once")
             }
-            if try isNews(change, image, version, context) {
+            guard try isNews(change, image, version, context) else { continue }
+            if change.feature == ClusterFeature.kraftVersion.rawValue {
+                raisesKRaftVersion = true
+            } else {
                 records.append(
                     .featureLevel(FeatureLevelRecord(name: change.feature, featureLevel: change.level)))
             }
         }
-        return Decision(true, records: validateOnly ? [] : records)
+        if validateOnly { return Decision(true) }
+        records += ClusterMinimum.records(following: records, image, context.policy)
+        var decision = Decision(true, records: records)
+        decision.raisesKRaftVersion = raisesKRaftVersion
+        return decision
     }
 
     /// Checks a change.
@@ -78,7 +86,7 @@ public struct UpdateFeatures: ControllerCommand {
         guard levels.contains(change.level) else {
             throw refusal("this release has the levels \(levels.lowerBound) to \(levels.upperBound)")
         }
-        if feature == .kraftVersion { return try checkKRaftVersion(change.level, context) }
+        if feature == .kraftVersion { return try checkKRaftVersion(change.level, image, context) }
         let current = image.level(of: feature)
         if change.level == current { return false }
         if let required = feature.requiredMetadataVersion(for: change.level), version < required {
@@ -111,16 +119,24 @@ public struct UpdateFeatures: ControllerCommand {
         return true
     }
 
-    /// The quorum has a level of its own, in its own records, and raises it by itself.
+    /// The quorum has a level of its own, in its own records. It raises it by itself, unless the cluster
+    /// comes from Kafka.
     private func checkKRaftVersion(
-        _ level: Int16, _ context: DecisionContext
+        _ level: Int16, _ image: MetadataImage, _ context: DecisionContext
     ) throws(CommandRefusal) -> Bool {
         if level == context.kraftVersion { return false }
-        throw CommandRefusal(
-            .invalidUpdateVersion,
-            level < context.kraftVersion
-                ? "kraft.version is \(context.kraftVersion) and cannot go back"
-                : "kraft.version becomes \(level) by itself as soon as each voter of "
-                    + "controller.quorum.voters has been heard of; start those that are missing")
+        let reason: String
+        if level < context.kraftVersion {
+            reason = "is \(context.kraftVersion) and cannot go back"
+        } else if image.metadataVersion < .standard {
+            reason = "\(level) needs metadata.version \(MetadataVersion.standard) or later; raise that first"
+        } else if image.isAdoptedFromKafka {
+            return true
+        } else {
+            reason =
+                "becomes \(level) by itself as soon as each voter of controller.quorum.voters has been "
+                + "heard of; start those that are missing"
+        }
+        throw CommandRefusal(.invalidUpdateVersion, "kraft.version \(reason)")
     }
 }

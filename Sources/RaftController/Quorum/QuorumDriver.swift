@@ -68,6 +68,8 @@ final class QuorumDriver: PartitionLogObserver {
     /// other occasion, and needs the log to finish its start.
     private var resumeTime: Duration?
     private static let resumeInterval: Duration = .seconds(1)
+    /// Off until the metadata show that the cluster is not one of Kafka's.
+    var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
 
     init(
         log: MetadataLog, member: Member, timeSource: any TimeSource, generator: SeededGenerator,
@@ -141,6 +143,7 @@ final class QuorumDriver: PartitionLogObserver {
         node = RaftNode(
             replica: member.replica, promise: stored.map { QuorumPromise($0) } ?? QuorumPromise(), log: view,
             configuration: member.raft, generator: SeededGenerator(seed: generator.next()), now: now)
+        node?.namesDisksByItself = namesDisksByItself
         tick()
     }
 
@@ -239,6 +242,12 @@ final class QuorumDriver: PartitionLogObserver {
         guard let proposal = try node?.propose(change, now: now) else { throw .notLeader(leaderID: nil) }
         run()
         return Offset(raft: proposal.endOffset)
+    }
+
+    /// Raises kraft.version to 1, if the disks of all voters are known.
+    func nameDisks() {
+        node?.nameDisks(now: now)
+        run()
     }
 
     /// Stops leading, in favour of the voter that has the most of the log.

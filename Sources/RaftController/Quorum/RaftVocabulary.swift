@@ -96,9 +96,8 @@ extension RaftBatch {
     ///
     /// - Parameter quorum: the voters that count.
     func controlRecords(_ quorum: Quorum) -> [ControlRecord]? {
-        func member(_ voter: Voter) -> QuorumVoter {
-            QuorumVoter(id: voter.key.id, directoryID: voter.key.directoryID.map(DirectoryID.init))
-        }
+        // Without directories, which need version 1 of LeaderChange: Kafka parses each as version 0.
+        func member(_ voter: Voter) -> QuorumVoter { QuorumVoter(id: voter.key.id) }
         let voters = (self.voters?.records).map { ControlRecord.kraftVoters($0) }
         switch payload {
         case .records: return nil

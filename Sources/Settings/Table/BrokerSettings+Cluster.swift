@@ -42,6 +42,10 @@ extension BrokerSettings {
     public static let controlledShutdown = BrokerSetting<Bool>(
         "controlled.shutdown.enable", default: true,
         meaning: "a broker hands its leaderships over before it stops")
+    public static let initialFeatures = BrokerSetting<InitialFeaturesChoice>(
+        "dmq.new.cluster.features", default: .kafka40,
+        meaning: "the feature levels of a new cluster; with `kafka-3.9` it can go back to that release, but"
+            + " has no eligible leader replicas")
     public static let snapshotBytes = BrokerSetting<Int64>(
         "metadata.log.max.record.bytes.between.snapshots", default: 20 << 20, .atLeast(1), .bytes,
         meaning: "a snapshot of the metadata is made after so many bytes of records")
@@ -122,7 +126,8 @@ extension BrokerSettings {
             quorumFetchMilliseconds.descriptor, quorumRequestMilliseconds.descriptor,
             quorumRetryMilliseconds.descriptor, quorumLingerMilliseconds.descriptor,
             heartbeatMilliseconds.descriptor, sessionMilliseconds.descriptor,
-            registrationMilliseconds.descriptor, controlledShutdown.descriptor, snapshotBytes.descriptor,
+            registrationMilliseconds.descriptor, controlledShutdown.descriptor, initialFeatures.descriptor,
+            snapshotBytes.descriptor,
             snapshotMilliseconds.descriptor, metadataSegmentBytes.descriptor,
             metadataSegmentMilliseconds.descriptor, metadataRetentionBytes.descriptor,
             metadataRetentionMilliseconds.descriptor, metadataIdleMilliseconds.descriptor,

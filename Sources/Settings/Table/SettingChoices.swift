@@ -32,6 +32,12 @@ public enum NodeRole: String, SettingChoice, SettingListElement {
     case broker, controller
 }
 
+/// The oldest release of Kafka that can open the directories of a new cluster (`dmq.new.cluster.features`).
+public enum InitialFeaturesChoice: String, SettingChoice {
+    case kafka40 = "kafka-4.0"
+    case kafka39 = "kafka-3.9"
+}
+
 /// How the kernel is asked for input and output (`dmq.io.back.end`).
 public enum BackEndChoice: String, SettingChoice {
     /// io_uring where the kernel lets it, epoll where not.

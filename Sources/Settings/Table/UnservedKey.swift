@@ -177,7 +177,7 @@ public struct UnservedKey: Sendable {
             "transactions cannot be prepared; remove the key"),
         UnservedKey(
             "controller.quorum.auto.join.enable", .refusedUnless(["false"]), "add voters by a command"),
-        UnservedKey("eligible.leader.replicas.enable", .ignored, "leaders are in sync"),
+        UnservedKey("eligible.leader.replicas.enable", .ignored, "see `dmq cluster features`"),
         UnservedKey("replication.quota.window.*", .ignored, "throttles work without windows"),
         UnservedKey(
             "alter.log.dirs.replication.quota.window.*", .ignored, "copies are slowed down without windows"),

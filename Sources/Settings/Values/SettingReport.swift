@@ -81,7 +81,8 @@ extension SettingValues {
         return places
     }
 
-    func isSet(named name: String) -> Bool {
+    /// Whether a setting has another source than its default.
+    public func isSet(named name: String) -> Bool {
         SettingLayer.allCases.contains { $0 != .defaults && texts(in: $0)[name] != nil }
     }
 }
@@ -102,13 +103,18 @@ extension TopicSettingValues {
             SettingReport.Synonym(
                 name: descriptor.name, value: descriptor.isSensitive ? nil : $0, source: .topic)
         }
-        let value = text(descriptor.name)
+        var value = text(descriptor.name)
         var places = broker.places(of: descriptor)
-        // The default of one setting depends on the topic.
-        if own == nil, let value, let last = places.last, places.count == 1, last.source == .defaults,
-            descriptor.name == TopicSettings.minimumInSyncReplicas.name
+        // The default of one setting depends on the topic. With eligible leader replicas the controller
+        // writes the usual default down for all brokers, which asks no more of a topic with one replica.
+        if own == nil, replicationFactor == 1, descriptor.name == TopicSettings.minimumInSyncReplicas.name,
+            places.allSatisfy({
+                $0.value == descriptor.defaultText
+                    && [.defaults, SettingLayer.allBrokers.source].contains($0.source)
+            })
         {
-            places = [SettingReport.Synonym(name: last.name, value: value, source: .defaults)]
+            value = "1"
+            places = [SettingReport.Synonym(name: descriptor.name, value: value, source: .defaults)]
         }
         return SettingReport(
             descriptor, value: value, isReadOnly: false, synonyms: (own.map { [$0] } ?? []) + places)

@@ -1,4 +1,5 @@
 import Base
+import Broker
 import DMQClient
 import RecordFormat
 import SystemIO
@@ -109,6 +110,14 @@ enum ClusterCommand {
                         }
                     }
                 }
+                json.array("advice") { json in
+                    for advice in health.advice {
+                        json.object { json in
+                            json.field("text", advice.risk)
+                            json.field("command", advice.command)
+                        }
+                    }
+                }
                 json.array("moves") { json in
                     for move in health.moves {
                         json.object { json in
@@ -122,6 +131,9 @@ enum ClusterCommand {
         } else {
             for problem in health.problems {
                 try output.line((problem.isSevere ? "broken: " : "at risk: ") + problem.text)
+            }
+            for advice in health.advice {
+                try output.line("advice: \(advice.risk); run \(advice.command) (\(FeatureAdvice.caveat))")
             }
             for move in health.moves {
                 try output.line("moving: \(move.partition) \(move.state.progress ?? "")")
@@ -205,7 +217,8 @@ enum ClusterCommand {
         }
         guard let directory = voter.directoryID else {
             throw CommandFailure(
-                "the quorum does not know the directory ID of node \(id) yet; start all voters once")
+                "the quorum does not know the directory ID of node \(id) yet; start all voters, then run "
+                    + "dmq cluster features --set kraft.version=1")
         }
         try await admin.removeVoter(id, directoryID: directory)
         try tell(id, isVoter: false, command, output)

@@ -1,4 +1,5 @@
 import Base
+import Broker
 import DMQClient
 import RecordFormat
 import SystemIO
@@ -30,6 +31,8 @@ struct ClusterHealth {
         var replication: [TopicPartition: ReplicationDescription] = [:]
         /// `dmq.disk.reserve.bytes` of each broker: with less free space it refuses records.
         var reserves: [Int32: Int64] = [:]
+        /// Levels by the names of the features.
+        var features: [String: Int16] = [:]
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -41,6 +44,8 @@ struct ClusterHealth {
     private(set) var problems: [Problem] = []
     private(set) var moves: [Move] = []
     private(set) var summary = ""
+    /// No problems: a cluster may keep its feature levels on purpose.
+    let advice: [FeatureAdvice]
 
     /// A voter that has not fetched for this time counts as missing.
     static let silenceMilliseconds: Int64 = 5_000
@@ -48,6 +53,7 @@ struct ClusterHealth {
     static let reopenByteCount: Int64 = 1 << 20
 
     init(_ report: Report) {
+        advice = FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count)
         if let quorum = report.quorum {
             look(at: quorum, report.quorumTime)
         } else {
@@ -90,6 +96,13 @@ struct ClusterHealth {
     private mutating func look(at directories: [LogDirectoryDescription], _ reserves: [Int32: Int64]) {
         for directory in directories {
             let name = "log directory \(directory.path) of broker \(directory.broker)"
+            if directory.lostRecordCount > 0 {
+                let records = TopicCommand.count(Int(directory.lostRecordCount), "committed record")
+                add(
+                    true,
+                    "\(name) has lost \(records) that a new leader lacked; "
+                        + "the broker's log names the partitions")
+            }
             if let fault = directory.fault {
                 add(true, "\(name) is offline: \(fault)")
             } else if let free = directory.usableByteCount {
@@ -176,8 +189,10 @@ extension ClusterHealth.Report {
         async let ongoing = quorum == nil ? nil : try? last.listReassignments()
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
+        async let levels = try? last.describeFeatures()
 
         replication = await followers
+        for feature in await levels ?? [] { features[feature.name] = feature.level }
         for move in await ongoing ?? [] { moves[move.partition] = move }
         if let answers = await answers {
             directories = answers.found

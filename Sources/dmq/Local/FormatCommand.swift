@@ -28,6 +28,9 @@ enum FormatCommand {
             CommandExample(
                 "dmq cluster format --config server.properties --add-scram 'SCRAM-SHA-256=[name=admin]'",
                 "with a user, whose password is asked for"),
+            CommandExample(
+                "dmq cluster format --config server.properties --set dmq.new.cluster.features=kafka-3.9",
+                "a cluster that can go back to Kafka 3.9"),
         ],
         notes: [
             "A node formats its directories itself when it starts; this is for clusters and directories "

@@ -1,4 +1,5 @@
 import Base
+import ClusterMetadata
 import KafkaProtocol
 import RecordFormat
 
@@ -8,20 +9,19 @@ final class ClusterOperator: SimulatedClient {
 
     override func start() {
         quorum.begin()
-        if simulation.planner.needsEligibleLeaders { trackEligibleLeaders() } else { createTopic() }
+        createTopic()
+        if simulation.planner.levels == .upgraded { later(50...2000) { [self] in raiseFeatureLevels() } }
     }
 
-    /// Has the controller know replicas that have all records though they are not in sync (KIP-966), which a
-    /// new cluster does not. Without it a partition may depend on a single disk.
-    private func trackEligibleLeaders() {
-        activity = "turns on eligible leaders"
-        let levels = [("metadata.version", 26), ("eligible.leader.replicas.version", 1)] as [(String, Int16)]
+    /// Gives the cluster the levels of a new one.
+    private func raiseFeatureLevels() {
+        let levels = InitialFeatures.kafka40.levels.sorted { $0.key < $1.key }
         let request = UpdateFeaturesRequest(
             timeoutMilliseconds: 500,
             featureUpdates: levels.map { .init(feature: $0.0, maxVersionLevel: $0.1, upgradeType: 1) })
         ask(request, 1...2, of: anyNode) { [self] answer in
-            if answer?.body.errorCode == ErrorCode.none { return createTopic() }
-            later(50...150) { [self] in trackEligibleLeaders() }
+            if answer?.body.errorCode == ErrorCode.none { return }
+            later(50...150) { [self] in raiseFeatureLevels() }
         }
     }
 

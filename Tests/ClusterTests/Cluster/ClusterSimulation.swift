@@ -89,8 +89,10 @@ final class ClusterSimulation {
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
-        return settings.merging(compaction) { $1 }.sorted { $0.key < $1.key }
-            .map { (key: $0.key, value: $0.value) }
+        return settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }.sorted {
+            $0.key < $1.key
+        }
+        .map { (key: $0.key, value: $0.value) }
     }
 
     func fail(_ message: String) { if failure == nil { failure = message } }

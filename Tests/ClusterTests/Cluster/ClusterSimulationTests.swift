@@ -38,6 +38,20 @@ struct ClusterSimulationTests {
         }
     }
 
+    @Test("with the feature levels of Kafka 3.9 a crash of all nodes with one short log loses records")
+    func shortLogsWithoutEligibleLeaders() throws {
+        for seed in 1...30 as ClosedRange<UInt64> {
+            let simulation = try ClusterSimulation(seed: seed, faults: [.shortenLogs])
+            simulation.planner.levels = .old
+            guard simulation.run(faultMilliseconds: 4000) != nil else { continue }
+            let fixed = try ClusterSimulation(seed: seed, faults: [.shortenLogs])
+            fixed.planner.levels = .defaults
+            #expect(fixed.run(faultMilliseconds: 4000) == nil, "seed \(seed)")
+            return
+        }
+        Issue.record("the loss was not found")
+    }
+
     @Test("a seed runs in the same way again")
     func replay() throws {
         #expect(dmq_hashing_is_stable() != 0)

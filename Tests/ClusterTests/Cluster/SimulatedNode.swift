@@ -183,10 +183,11 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID,
             run: { jobs in for job in jobs { job() } })
         let owners = Dictionary(grouping: recovered) { lanes.placement.lane(of: $0.opening.partition) }
+        guard let current = host?.currentMetadata else { return }
         for lane in lanes.all {
             lane.core.lane.perform { [self] in
                 for one in owners[lane.index] ?? [] { lane.adopt(one) }
-                lane.begin(image)
+                lane.begin(image, thenTake: current)
                 begunLaneCount += 1
                 if begunLaneCount < lanes.all.count { return }
                 simulation.schedule(after: 0) { [weak self] in
@@ -195,7 +196,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
                 }
             }
         }
-        host?.publish(since: image)
+        host?.publish(since: current.image)
     }
 
     private func serveClients() {

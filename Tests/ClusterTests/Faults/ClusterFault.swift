@@ -26,6 +26,7 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case failSync = "syncs fail"
     case loseWrite = "a disk loses writes, or puts them into wrong places"
     case flipBits = "a disk flips bits"
+    case shortenLogs = "all machines lose their power, and one of them the ends of its logs"
     case wipe = "machines get empty disks"
     case jumpClock = "wall clocks jump"
     case compact = "logs begin new segments and are compacted all the time"

@@ -40,9 +40,9 @@ extension FaultPlanner {
     /// replica would be left to elect.
     func mayCrash(_ server: SimulatedServer) -> Bool { !hasBadDisk || hasCopies(1, without: server) }
 
-    private func mayLoseDisk(_ server: SimulatedServer) -> Bool {
-        // Until the operator has turned them on, a partition depends on the disk that was in sync last.
-        guard simulation.metadata.tracksEligibleLeaders else { return false }
+    func mayLoseDisk(_ server: SimulatedServer) -> Bool {
+        // Until the upgrade a partition depends on the disk that was in sync last.
+        if levels == .upgraded, !simulation.metadata.tracksEligibleLeaders { return false }
         if server.id <= 3, !simulation.isQuorumWhole || !simulation.mayLoseVoters { return false }
         return !hasBadDisk && !servers.contains(where: \.disk.hasFaults) && hasCopies(2, without: server)
     }

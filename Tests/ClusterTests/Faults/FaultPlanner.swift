@@ -5,8 +5,7 @@ import SimulationKit
 final class FaultPlanner {
     unowned let simulation: ClusterSimulation
     let faults: [ClusterFault]
-    /// Whether partitions must not depend on a single disk.
-    let needsEligibleLeaders: Bool
+    var levels: FeatureLevels
     /// Between two faults, on average.
     private let intervalMilliseconds: UInt64
 
@@ -18,11 +17,9 @@ final class FaultPlanner {
         self.simulation = simulation
         let hasAll = simulation.random.chance(1, in: 3)
         let drawn = ClusterFault.allCases.filter { _ in hasAll || simulation.random.chance(1, in: 2) }
-        let chosen = faults ?? drawn
-        self.faults = chosen
-        needsEligibleLeaders =
-            chosen.contains { [.wipe, .loseWrite, .flipBits].contains($0) }
-            || simulation.random.chance(1, in: 2)
+        let levels = FeatureLevels(drawnFor: faults, &simulation.random)
+        self.levels = levels
+        self.faults = faults ?? drawn.filter(levels.tolerates)
         let intervals: [UInt64] = faults?.count == 1 ? [100, 200, 300] : [100, 200, 400, 800]
         intervalMilliseconds = intervals[Int(simulation.random.next() % UInt64(intervals.count))]
     }
@@ -61,6 +58,7 @@ final class FaultPlanner {
         case .failCoordinator: return
         case .slowDisk, .fullDisk, .failWrite, .failSync: disturbDisk(of: server, fault)
         case .loseWrite, .flipBits: damageDisk(of: server, fault)
+        case .shortenLogs: crashAll(shorteningLogsOf: server)
         case .wipe: replaceDisk(of: server)
         case .jumpClock:
             let limit = Self.clockErrorMilliseconds

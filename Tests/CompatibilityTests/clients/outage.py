@@ -12,7 +12,7 @@ from confluent_kafka import ElectionType, admin
 
 from brokers import Cluster, wait_for
 from kill import PATIENCE_SECONDS
-from replicas import TOPIC, Reader, command, online_count, produce, status
+from replicas import TOPIC, Reader, online_count, produce, status
 
 VALUES = [b"%d" % number for number in range(2000)]
 
@@ -101,9 +101,6 @@ def main():
     cluster.brokers[0].command += ["--set", "dmq.replica.comparison.timeout.ms=0"]
     cluster.start()
     wait_for("three brokers", lambda: all(online_count(broker) == 3 for broker in cluster.brokers))
-    for level in ("metadata.version=25", "eligible.leader.replicas.version=1"):
-        code, text = command(options.program, cluster.brokers[0], "cluster", "features", "--set", level)
-        assert code == 0, text
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     client.create_topics([admin.NewTopic(TOPIC, 1, replica_assignment=[[1, 2, 3]])])[TOPIC].result()
     produce(cluster, [b"first"])

@@ -93,8 +93,8 @@ struct AlterPartitionTests {
             #expect(report.answer == .none)
             #expect(altered.inSyncReplicas == [1, 2])
             #expect(altered.partitionEpoch == 4)
-            // Broker 3 is in sync no more.
-            #expect(altered.leaderEpoch == LeaderEpoch(3))
+            // Broker 3 is in sync no more, which begins no leader epoch.
+            #expect(altered.leaderEpoch == before.leaderEpoch)
         } catch let refusal as CommandRefusal {
             #expect(refusal.code == report.answer, "\(refusal)")
             #expect(fixture.partition == before)

@@ -76,7 +76,6 @@ private let stories = [
         testDescription: "a lower minimum means that records are committed without eligible leaders",
         rows: [
             (.inSync([1]), "1: 1, eligible 2 3", "1: 1"),
-            (.set("min.insync.replicas", "3"), "1: 1, eligible 2 3", "1: 1"),
             (.set("min.insync.replicas", "1"), "1: 1", "1: 1"),
         ]),
     Story(
@@ -244,7 +243,7 @@ struct EligibleLeaderTests {
         }
     }
 
-    @Test("the minimum is that of the topic, of all brokers, of the lowest broker, or of the file")
+    @Test("the minimum is that of the topic, of all brokers, or of the file")
     func minimum() throws {
         func inSyncEnough(_ settings: [(ConfigurationResource, String)], file: Int = 2) throws -> Int {
             var fixture = try PartitionFixture(brokers: 5, tracksEligibleLeaders: true)
@@ -265,7 +264,8 @@ struct EligibleLeaderTests {
         #expect(try inSyncEnough([]) == 2)
         #expect(try inSyncEnough([], file: 3) == 3)
         #expect(try inSyncEnough([(.allBrokers, "4")], file: 3) == 4)
-        #expect(try inSyncEnough([(.allBrokers, "4"), (.broker(5), "3")]) == 3)
+        // A value for one broker is refused.
+        #expect(try inSyncEnough([(.allBrokers, "4"), (.broker(5), "3")]) == 4)
         #expect(try inSyncEnough([(.allBrokers, "4"), (.broker(5), "3"), (.topic("a"), "5")]) == 5)
         #expect(try inSyncEnough([(.topic("a"), "1")]) == 1)
         #expect(try inSyncEnough([(.topic("a"), "9")]) == 5)

@@ -112,7 +112,7 @@ final class LeadershipSimulation {
             let rules = PartitionRules(
                 tracksEligibleLeaders: tracksEligibleLeaders, allowsUncleanLeaders: allowsUncleanLeaders,
                 configuredMinimum: configuredMinimum(place.topic), lost: lost, reported: reported,
-                endsWait: endsWait)
+                endsWait: endsWait, changesMinimum: command is IncrementalAlterConfigurations)
             do {
                 try check(place, before, rules)
             } catch {

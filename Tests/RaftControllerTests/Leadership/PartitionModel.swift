@@ -66,6 +66,8 @@ struct PartitionRules {
     let reported: Set<Int32>
     /// A crashed replica may lead without a comparison of logs.
     let endsWait: Bool
+    /// `min.insync.replicas` changes, which clears the eligible leaders of partitions with a leader.
+    let changesMinimum: Bool
 
     /// - Parameter records: of the leader; nil while its process does not run: it will register first.
     /// - Returns: whether the new leader may lack committed records.
@@ -83,12 +85,13 @@ struct PartitionRules {
         try require(after.directories.count == after.replicas.count, "each replica has a directory")
         try require(after.leader == -1 || inSync.contains(after.leader), "the leader is in sync")
         try require(after.partitionEpoch == before.partitionEpoch + 1, "the partition epoch grows")
-        let shrinks = !Set(before.inSyncReplicas).isSubset(of: inSync)
+        let losesReplica = !Set(before.replicas).isSubset(of: after.replicas)
         let grows = after.leaderEpoch > before.leaderEpoch
         try require(
             grows || after.leaderEpoch == before.leaderEpoch && after.leader == before.leader,
             "the leader epoch grows with each change of leader")
-        try require(grows || !shrinks || after.leader == -1, "the leader epoch grows when the ISR shrinks")
+        try require(
+            grows || !losesReplica || after.leader == -1, "the leader epoch grows when a replica leaves")
 
         let isNew = after.leader >= 0 && after.leader != before.leader
         let known = Set(before.inSyncReplicas).union(before.eligibleLeaders)
@@ -100,7 +103,7 @@ struct PartitionRules {
         let dropped = known.subtracting(complete).subtracting(lost)
         if tracksEligibleLeaders {
             try require(
-                dropped.isEmpty || isUnclean
+                dropped.isEmpty || isUnclean || changesMinimum && before.leader >= 0
                     || complete.count >= after.minimumInSyncReplicas(configuredMinimum),
                 "a replica with all committed records counts while there are too few")
         } else {

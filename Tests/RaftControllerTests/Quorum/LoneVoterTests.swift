@@ -11,12 +11,6 @@ struct LoneVoterTests {
     private static let directory = DirectoryID(UniqueID(high: 4, low: 4))
     private static let endpoint = KRaftVoter.Endpoint(name: "PLAINTEXT", host: "localhost", port: 9092)
 
-    private func startAgain(_ fixture: ControllerFixture) throws -> ControllerFixture.Process {
-        var generator = SeededGenerator(seed: 1)
-        fixture.disk.killProcesses(&generator)
-        return try fixture.start()
-    }
-
     @Test("says in its log on which disk it is and where it listens, so that others can join it")
     func named() throws {
         let fixture = ControllerFixture()
@@ -29,7 +23,7 @@ struct LoneVoterTests {
         #expect(process.controller.voterEndpoints == [1: [Self.endpoint]])
         #expect(process.controller.committedOffset == process.log.log.logEndOffset)
         // It is in the log, and not written there again.
-        let again = try startAgain(fixture)
+        let again = try fixture.restart()
         #expect(again.controller.voterEndpoints == [1: [Self.endpoint]])
         #expect(again.controller.quorum.isOnlyVoter)
     }
@@ -48,7 +42,7 @@ struct LoneVoterTests {
         #expect(process.log.log.logStartOffset > .zero)
         #expect(process.controller.quorum.kraftVersion == 0)
         fixture.configuration.directoryID = Self.directory
-        process = try startAgain(fixture)
+        process = try fixture.restart()
         #expect(process.controller.quorum.kraftVersion == 1)
         #expect(process.controller.image.topics.count == 1)
     }

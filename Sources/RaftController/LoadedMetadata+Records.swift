@@ -1,0 +1,58 @@
+internal import Base
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import RecordFormat
+
+/// Applies committed records, and notes what the image does not show of them.
+extension LoadedMetadata {
+    mutating func take(
+        _ entry: MetadataEntry, at offset: Offset, noting delta: inout MetadataDelta,
+        _ applied: (MetadataRecord) -> Void
+    ) throws(MetadataBatchError) {
+        if isUnportable(entry) { unportableEndOffset = offset + 1 }
+        guard case .record(let record) = entry else { return }
+        for record in transaction.take(record) {
+            do { try apply(record, noting: &delta) } catch { throw .image(offset: offset, error) }
+            applied(record)
+        }
+    }
+
+    /// Applies a record of the time `lastTimestamp`.
+    mutating func apply(
+        _ record: MetadataRecord, noting delta: inout MetadataDelta
+    ) throws(MetadataImageError) {
+        let id: Int32? =
+            switch record {
+            case .registerBroker(let record): record.brokerID
+            case .brokerRegistrationChange(let record): record.brokerID
+            case .fenceBroker(let record): record.id
+            default: nil
+            }
+        let wasUnfenced = id.flatMap { image.brokers[$0] }?.isFenced == false
+        try image.apply(record, noting: &delta)
+        if wasUnfenced, let id, image.brokers[id]?.isFenced == true { fenceTimes[id] = lastTimestamp }
+    }
+
+    /// Whether Kafka fails on an entry, or misreads it. Earlier releases of dmq wrote two such kinds.
+    private func isUnportable(_ entry: MetadataEntry) -> Bool {
+        switch entry {
+        case .control(.leaderChange(let change)):
+            return change.voters.contains { $0.directoryID != nil }
+        case .record(.partitionChange(let change)):
+            guard image.metadataVersion.hasDirectories, change.replicas != nil, change.directories == nil,
+                let partition = image.topics[change.topicID, change.partitionID]
+            else { return false }
+            return partition.applying(change).directories != partition.directories
+        default: return false
+        }
+    }
+}
+
+extension Controller {
+    /// For how many milliseconds brokers have been fenced that were active before, by the wall clock.
+    public var fencedMilliseconds: [Int32: Int64] {
+        let now = timeSource.wallClockMilliseconds()
+        return committed.fenceTimes.filter { image.brokers[$0.key]?.isFenced == true }
+            .mapValues { now - min(max($0.rawValue, 0), now) }
+    }
+}

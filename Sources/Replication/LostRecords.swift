@@ -1,0 +1,46 @@
+internal import Base
+internal import LogStorage
+internal import RecordFormat
+
+/// Committed records that followers have cut off because a new leader did not have them: after an unclean
+/// election, or because the leader's disk has lost them.
+public struct LostRecords: Sendable {
+    /// Since the start of the process.
+    public private(set) var count: Int64 = 0
+    /// By the path of the log directory: how many, and when the last of them were cut.
+    private var recent: [String: (count: Int64, time: Duration)] = [:]
+
+    /// Long enough to be seen the next morning; health is not to fail for good.
+    private static let reportTime: Duration = .seconds(86_400)
+
+    /// Those of the last day, by the path of the log directory.
+    public func recentCounts(now: Duration) -> [String: Int64] {
+        recent.filter { now - $0.value.time < Self.reportTime }.mapValues(\.count)
+    }
+
+    fileprivate mutating func add(_ lost: Int64, in directory: String, now: Duration) {
+        count += lost
+        recent[directory] = ((recentCounts(now: now)[directory] ?? 0) + lost, now)
+    }
+}
+
+extension ReplicaContext {
+    /// Cuts off what the leader does not have, and reports committed records among it.
+    func truncate(_ replica: FollowerReplica, to diverging: DivergingEpoch, now: Duration) throws(LogError) {
+        let log = replica.log
+        let (start, highWatermark, end) = (log.logStartOffset, log.highWatermark, log.logEndOffset)
+        try replica.truncate(to: diverging)
+        if log.logEndOffset >= end { return }
+        let fields = [
+            LogField("partition", replica.partition), LogField("leader", replica.assignment.leader),
+            LogField("from", log.logEndOffset), LogField("highWatermark", highWatermark),
+            LogField("logEndOffset", end),
+        ]
+        let lost = highWatermark.rawValue - max(log.logEndOffset, start).rawValue
+        // After a crash the high watermark is that of the last checkpoint, so these may be committed too.
+        guard lost > 0 else { return logger.log(.info, "records cut off: the leader lacks them", fields) }
+        lostRecords.add(lost, in: log.directory.path, now: now)
+        logger.log(
+            .error, "committed records lost: the leader lacks them", fields + [LogField("count", lost)])
+    }
+}
