@@ -159,7 +159,8 @@ struct AdminTests {
         #expect(try change(client, 4, "", [("message.max.bytes", 0, "1000")]) == .none)
         #expect(try client.produce("a", large).errorCode == .messageTooLarge)
         #expect(try value(client, "a", "max.message.bytes") == "1000")
-        #expect(try settings(client, 4, "").configs.map(\.name) == ["message.max.bytes"])
+        let names = try settings(client, 4, "").configs.map(\.name)
+        #expect(names.sorted() == ["message.max.bytes", "min.insync.replicas"])
     }
 
     @Test("Lists grow and shrink; what is not good is refused and changes nothing")

@@ -140,7 +140,8 @@ struct DynamicSettingTests {
         "Every dynamic setting of brokers takes effect at once, for all, for one, and back",
         arguments: [1, 2])
     func brokers(lanes: Int) throws {
-        let node = try TestNode(lanes: lanes)
+        // With eligible leader replicas, min.insync.replicas cannot be set for one broker.
+        let node = try TestNode(lanes: lanes, [("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         try client.metadata(["events"])
         node.node.lanes.first.core.logger.threshold.level = .info
