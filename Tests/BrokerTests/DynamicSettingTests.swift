@@ -183,7 +183,8 @@ struct DynamicSettingTests {
 
     @Test("Every setting of topics takes effect at once")
     func topics() throws {
-        let node = try TestNode()
+        // Without a min.insync.replicas for all brokers, which equals the value that the test sets.
+        let node = try TestNode([("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         try client.metadata(["events"])
         for setting in SettingTable.topicSettings where !Self.elsewhere.contains(setting.name) {
