@@ -140,7 +140,8 @@ struct DynamicSettingTests {
         "Every dynamic setting of brokers takes effect at once, for all, for one, and back",
         arguments: [1, 2])
     func brokers(lanes: Int) throws {
-        let node = try TestNode(lanes: lanes)
+        // With eligible leader replicas, min.insync.replicas cannot be set for one broker.
+        let node = try TestNode(lanes: lanes, [("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         try client.metadata(["events"])
         node.node.lanes.first.core.logger.threshold.level = .info
@@ -182,7 +183,8 @@ struct DynamicSettingTests {
 
     @Test("Every setting of topics takes effect at once")
     func topics() throws {
-        let node = try TestNode()
+        // Without a min.insync.replicas for all brokers, which equals the value that the test sets.
+        let node = try TestNode([("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         try client.metadata(["events"])
         for setting in SettingTable.topicSettings where !Self.elsewhere.contains(setting.name) {
