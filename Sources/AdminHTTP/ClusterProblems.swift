@@ -71,8 +71,8 @@ struct ClusterProblems {
         if recordCount <= 0 { return }
         add(
             true, .partitions,
-            "Broker \(broker) has cut off committed records in \(directory) that a new leader lacked: "
-                + "\(recordCount).",
+            "Broker \(broker) has lost committed or possibly committed records in \(directory) that a new "
+                + "leader lacked: \(recordCount).",
             "The broker's log names partitions and offsets. Produce the records again, or restore a backup.")
     }
 

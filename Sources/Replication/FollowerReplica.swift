@@ -21,6 +21,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var hasEnded = false
     /// Whether a leader may have heard where the log ends.
     private var hasFetched = false
+    /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
+    var hasStaleHighWatermark = false
 
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
@@ -165,6 +167,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             try appendBatches(records, highWatermark: highWatermark, logStart: logStart)
         }
         leaderOffsets = (highWatermark, logStart)
+        hasStaleHighWatermark = false
         followLeaderOffsets()
     }
 

@@ -3,7 +3,7 @@ internal import LogStorage
 internal import RecordFormat
 
 /// Committed records that followers have cut off because a new leader did not have them: after an unclean
-/// election, or because the leader's disk has lost them.
+/// election, or because the leader's disk has lost them. Includes those of which it cannot be known.
 public struct LostRecords: Sendable {
     /// Since the start of the process.
     public private(set) var count: Int64 = 0
@@ -36,11 +36,23 @@ extension ReplicaContext {
             LogField("from", log.logEndOffset), LogField("highWatermark", highWatermark),
             LogField("logEndOffset", end),
         ]
-        let lost = highWatermark.rawValue - max(log.logEndOffset, start).rawValue
-        // After a crash the high watermark is that of the last checkpoint, so these may be committed too.
-        guard lost > 0 else { return logger.log(.info, "records cut off: the leader lacks them", fields) }
+        let isDoubtful = replica.hasStaleHighWatermark && isElectedUnchecked(replica.assignment.leader)
+        let lost = (isDoubtful ? end : highWatermark).rawValue - max(log.logEndOffset, start).rawValue
+        guard lost > 0 else { return logger.log(.info, "uncommitted records cut off", fields) }
         lostRecords.add(lost, in: log.directory.path, now: now)
         logger.log(
-            .error, "committed records lost: the leader lacks them", fields + [LogField("count", lost)])
+            .error,
+            highWatermark > max(log.logEndOffset, start)
+                ? "committed records lost" : "possibly committed records lost",
+            fields + [LogField("count", lost)])
+    }
+
+    /// Whether the leader has started even later than this broker, and leads without a comparison of logs: all
+    /// replicas were down, and nothing shows that its disk has kept what it had acknowledged.
+    private func isElectedUnchecked(_ leader: Int32) -> Bool {
+        guard !tracksEligibleLeaders, let own = brokerEpochs[nodeID], let other = brokerEpochs[leader] else {
+            return false
+        }
+        return other > own
     }
 }

@@ -31,6 +31,7 @@ final class ReplicaContext {
     var hasEffects = false
     var inSyncChanges = InSyncChanges()
     var lostRecords = LostRecords()
+    var tracksEligibleLeaders = false
     private var lastNumber: UInt64 = 0
 
     init(logger: Logger, throttles: ReplicationThrottles) {

@@ -63,6 +63,12 @@ public final class ReplicaManager {
 
     public var lostRecords: LostRecords { context.lostRecords }
 
+    /// Whether the cluster has eligible leader replicas.
+    public var tracksEligibleLeaders: Bool {
+        get { context.tracksEligibleLeaders }
+        set { context.tracksEligibleLeaders = newValue }
+    }
+
     /// All partitions that are led here, in no order.
     public var leaders: [LeaderReplica] {
         replicas.values.compactMap { if case .leader(let leader) = $0 { leader } else { nil } }
@@ -173,6 +179,7 @@ public final class ReplicaManager {
             follower.update(assignment)
         } else {
             follower = FollowerReplica(log: try log(for: assignment), assignment: assignment)
+            follower.hasStaleHighWatermark = replicas[partition] == nil
             replicas[partition] = .follower(follower)
         }
         let fetcher = fetching == .start || fetching == .follow ? fetcher(of: assignment.leader) : nil

@@ -181,7 +181,7 @@ struct BackgroundWorkTests {
                 } else {
                     try busy.copy(try busy.beginMove())
                 }
-            case 3: busy.manager.maintain { threads.jobs.append($0) }
+            case 3: busy.manager.maintain { threads.jobs.append($1) }
             case 4...6: try busy.append(8)
             case 7...10: try threads.advanceCheckpoint()
             default: busy.compact()

@@ -1,3 +1,4 @@
+import Base
 import LogStorage
 import RecordFormat
 import SimulationKit
@@ -13,6 +14,16 @@ private final class FollowerFixture {
     static let partition = ReplicaFixture.partition
 
     init() throws { fixture = try ReplicaFixture() }
+
+    /// Starts on the disk of a broker that loses its power.
+    init(after crashed: FollowerFixture) throws {
+        var generator = SeededGenerator(seed: 1)
+        crashed.fixture.disk.crash(&generator)
+        fixture = try ReplicaFixture(disk: crashed.fixture.disk)
+        for log in fixture.store.recoverLogs(
+            settings: { _ in LogConfiguration() }, run: { $0.forEach { $0() } })
+        { try fixture.manager.logs.adopt(log) }
+    }
 
     func follow(
         _ partition: TopicPartition = FollowerFixture.partition, leader: Int32 = 2, epoch: Int32 = 0,
@@ -233,6 +244,26 @@ struct ReplicaFetcherTests {
         #expect(follower.fixture.sink.lines(atLeast: .error).map { $0.contains("events-0") } == [true])
         #expect(manager.lostRecords.recentCounts(now: .seconds(86_399)) == ["/data": 3])
         #expect(manager.lostRecords.recentCounts(now: .seconds(86_400)).isEmpty)
+    }
+
+    @Test(
+        "after a crash, records above the last checkpoint count as lost if the leader was elected unchecked",
+        arguments: [(false, 12, 3), (false, 10, 0), (true, 12, 0)] as [(Bool, Int64, Int64)])
+    func possiblyLost(_ tracksEligibleLeaders: Bool, _ leaderBrokerEpoch: Int64, _ lost: Int64) throws {
+        let before = try FollowerFixture()
+        _ = try before.follow(epoch: 1)
+        for offset in [0, 3] as [Int64] {
+            before.answer(try before.poll(), before.records(3, at: offset, epoch: 1))
+        }
+        before.fixture.settle()
+        let follower = try FollowerFixture(after: before)
+        follower.fixture.manager.tracksEligibleLeaders = tracksEligibleLeaders
+        follower.fixture.manager.takeBrokerEpochs([1: 11, 2: leaderBrokerEpoch])
+        let replica = try follower.follow(epoch: 2)
+        follower.answer(
+            try follower.poll(), .diverging(DivergingEpoch(epoch: LeaderEpoch(1), endOffset: Offset(3))))
+        #expect(replica.log.logEndOffset == Offset(3))
+        #expect(follower.fixture.manager.lostRecords.count == lost)
     }
 
     @Test("the epoch of a leader that never appended is forgotten when the next one does not know it")

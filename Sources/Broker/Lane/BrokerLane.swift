@@ -318,6 +318,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {
         core.departures.update(core.metadata.brokers, now: core.lane.now)
+        core.replicas.tracksEligibleLeaders = core.metadata.tracksEligibleLeaders
         let eligible = core.metadata.brokers.sorted.filter(\.isActive)
         core.replicas.takeBrokerEpochs(
             Dictionary(uniqueKeysWithValues: eligible.map { ($0.id, $0.epoch) }))

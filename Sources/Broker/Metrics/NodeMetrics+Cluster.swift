@@ -30,7 +30,7 @@ extension NodeMetrics {
             lanes.reduce(0) { $0 + $1.inSyncChanges.expansionCount })
         writer.write(
             "dmq_lost_committed_records_total", .counter,
-            "committed records that replicas here cut off, because a new leader lacked them",
+            "committed or possibly committed records that replicas here cut off for a new leader",
             lanes.reduce(0) { $0 + $1.lostRecordCount })
         writer.write(
             "dmq_replication_sent_bytes_total", .counter, "bytes of records sent to followers",

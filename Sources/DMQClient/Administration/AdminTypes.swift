@@ -147,8 +147,8 @@ public struct LogDirectoryDescription: Sendable {
     /// Size of the volume; nil if the broker is too old to send it, like the free space.
     public let totalByteCount: Int64?
     public let usableByteCount: Int64?
-    /// Committed records that its replicas have cut off within the last day, because a new leader did not
-    /// have them. Kafka's brokers do not report it.
+    /// Committed or possibly committed records that its replicas have cut off within the last day, because a
+    /// new leader did not have them. Kafka's brokers do not report it.
     public let lostRecordCount: Int64
     public let replicas: [Replica]
 }

@@ -97,10 +97,10 @@ struct ClusterHealth {
         for directory in directories {
             let name = "log directory \(directory.path) of broker \(directory.broker)"
             if directory.lostRecordCount > 0 {
-                let records = TopicCommand.count(Int(directory.lostRecordCount), "committed record")
+                let records = TopicCommand.count(Int(directory.lostRecordCount), "record")
                 add(
                     true,
-                    "\(name) has lost \(records) that a new leader lacked; "
+                    "\(name) has lost \(records), committed or possibly committed, that a new leader lacked; "
                         + "the broker's log names the partitions")
             }
             if let fault = directory.fault {
