@@ -52,7 +52,7 @@ enum ServerCommand {
                 return 0
             }
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return CommandLineError.exitStatus
         }
         let logger = Logger(
@@ -84,10 +84,10 @@ enum ServerCommand {
                 serve(configuration, settings, configFile: configFile, logger) { audit.begin($0) }
             }
         } catch let error as SettingErrors {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return CommandLineError.exitStatus
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
     }
@@ -105,7 +105,7 @@ enum ServerCommand {
                 }
                 if !isTaken { continuation.resume() }
             } catch {
-                Program.complain("\(error)")
+                Program.complain(about: error)
                 continuation.resume()
             }
         }
@@ -130,7 +130,7 @@ enum ServerCommand {
         do {
             stopSignals = try StopSignals.catchAll()
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
         if let path = configFile, settings.hasSecrets, PosixFileSystem.isReadableByOthers(path) {
@@ -153,7 +153,7 @@ enum ServerCommand {
             }
             try node.start()
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
         http?.begin(node)

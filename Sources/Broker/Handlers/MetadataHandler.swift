@@ -136,6 +136,7 @@ enum MetadataHandler {
                 switch outcome.result {
                 case .failure(let refusal): refused(outcome.name, refusal)
                 case .success(let created):
+                    context.noteChange(.create, .topic, outcome.name)
                     context.core.logger.log(
                         .info, "topic created automatically",
                         [
