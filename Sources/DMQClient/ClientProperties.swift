@@ -32,11 +32,7 @@ public struct ClientProperties: Sendable {
     public mutating func read(file path: String) throws(ClientError) {
         let bytes: [UInt8]
         do throws(IOError) {
-            let file = try PosixFileSystem().open(path, .read)
-            let byteCount = Int(min(try file.byteCount(), Int64(Self.maximumFileByteCount)))
-            let buffer = IOBuffer(byteCount: max(byteCount, 1))
-            let count = try file.read(into: buffer, 0..<byteCount, at: 0)
-            bytes = [UInt8](copying: buffer.bytes.extracting(0..<count))
+            bytes = try WholeFile.read(path, maximumByteCount: Self.maximumFileByteCount)
         } catch {
             throw .configuration(
                 setting: "the file of client properties", value: path, reason: "\(error.errno)")

@@ -83,6 +83,7 @@ final class ProduceRun {
             let chunk = self.chunk
             text.take(chunk.bytes(0..<count)) { splitter.append($0) }
             try await enqueueComplete()
+            if splitter.unfinishedByteCount > maximumRecordByteCount { try await refuseLongRecord() }
             // A person who types wants each line to be sent at once.
             if input.isTerminal { try await producer.flush() }
         }
@@ -98,14 +99,27 @@ final class ProduceRun {
 
     /// As one record.
     private func readWhole(_ input: SequentialInput) async throws {
-        let chunk = self.chunk
-        var bytes: [UInt8] = []
-        while true {
-            let count = try input.read(into: chunk, 0..<chunk.byteCount)
-            if count == 0 { break }
-            bytes.append(copying: chunk.bytes(0..<count))
+        let bytes: [UInt8]
+        do throws(IOError) {
+            bytes = try input.readToEnd(maximumByteCount: maximumRecordByteCount)
+        } catch {
+            guard error.errno == .fileTooLarge else { throw error }
+            try await refuseLongRecord()
         }
         try await enqueue(bytes)
+    }
+
+    /// No request could carry a longer record.
+    private var maximumRecordByteCount: Int { options.configuration.requestByteCount }
+
+    /// Ends the run without reading on, since the input may be endless. Earlier records are written.
+    private func refuseLongRecord() async throws -> Never {
+        try await producer.flush()
+        try report.write(to: output)
+        try output.flush()
+        throw CommandFailure(
+            "a record of the input is longer than \(ByteCountText.format(Int64(maximumRecordByteCount))); "
+                + (options.isWholeFile ? "split the file" : "--delimiter names what ends a record"))
     }
 
     private func enqueueComplete() async throws {

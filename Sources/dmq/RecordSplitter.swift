@@ -22,6 +22,9 @@ struct RecordSplitter {
         bytes.append(copying: more)
     }
 
+    /// The bytes behind the last record that `next` has returned.
+    var unfinishedByteCount: Int { bytes.count - start }
+
     /// The next record that has an end.
     mutating func next() -> [UInt8]? {
         guard let last = delimiter.last else { return nil }

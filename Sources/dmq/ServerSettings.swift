@@ -91,14 +91,7 @@ struct ServerSettings {
     }
 
     private static func read(_ path: String) throws -> [UInt8] {
-        let file = try PosixFileSystem().open(path, .read)
-        let byteCount = Int(try file.byteCount())
-        guard byteCount <= SettingValues.maximumFileByteCount else {
-            throw CommandFailure("\(path) has \(byteCount) bytes, too many for a file of settings")
-        }
-        let buffer = IOBuffer(byteCount: max(byteCount, 1))
-        let count = try file.read(into: buffer, 0..<byteCount, at: 0)
-        return [UInt8](copying: buffer.bytes.extracting(0..<count))
+        try SmallFile.read(path, maximumByteCount: SettingValues.maximumFileByteCount)
     }
 
     /// A path from where the program was started, without `.` and `..` at its beginning.

@@ -38,7 +38,7 @@ public struct TLSProperties: Sendable {
     ]
 
     /// The CAs of an operating system have 250 KiB.
-    private static let maximumFileByteCount: Int64 = 16 << 20
+    private static let maximumFileByteCount = 16 << 20
 
     private let values: [String: Value]
 
@@ -127,14 +127,7 @@ public struct TLSProperties: Sendable {
     private func file(_ name: String) throws(TLSConfigurationError) -> TLSSource? {
         guard let value = values[name], !value.text.isEmpty else { return nil }
         do throws(IOError) {
-            let file = try PosixFileSystem().open(value.text, .read)
-            let byteCount = try file.byteCount()
-            guard byteCount <= Self.maximumFileByteCount else {
-                throw IOError(.read, value.text, .fileTooLarge)
-            }
-            let buffer = IOBuffer(byteCount: max(Int(byteCount), 1))
-            let count = try file.read(into: buffer, 0..<Int(byteCount), at: 0)
-            let bytes = (0..<count).map { buffer.byte(at: $0) }
+            let bytes = try WholeFile.read(value.text, maximumByteCount: Self.maximumFileByteCount)
             return TLSSource(setting: value.name, path: value.text, bytes: bytes)
         } catch {
             throw TLSConfigurationError(

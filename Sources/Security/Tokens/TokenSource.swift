@@ -137,14 +137,7 @@ public final class TokenSource: Sendable, CustomStringConvertible {
 enum TokenFile {
     static func read(_ path: String, maximumByteCount: Int) throws(TokenError) -> [UInt8] {
         do throws(IOError) {
-            let file = try PosixFileSystem().open(path, .read)
-            let byteCount = try file.byteCount()
-            guard byteCount <= maximumByteCount else {
-                throw IOError(.read, path, .fileTooLarge)
-            }
-            let buffer = IOBuffer(byteCount: max(Int(byteCount), 1))
-            let count = try file.read(into: buffer, 0..<Int(byteCount), at: 0)
-            return (0..<count).map { buffer.byte(at: $0) }
+            return try WholeFile.read(path, maximumByteCount: maximumByteCount)
         } catch {
             throw TokenError("\(path): \(error.errno)")
         }

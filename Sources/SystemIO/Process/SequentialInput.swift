@@ -31,6 +31,20 @@ public final class SequentialInput {
         }
     }
 
+    /// Reads everything that is left.
+    /// - Throws: `fileTooLarge` at the first byte beyond the maximum, without reading on.
+    public func readToEnd(maximumByteCount: Int) throws(IOError) -> [UInt8] {
+        let chunk = IOBuffer(byteCount: 64 << 10)
+        var bytes: [UInt8] = []
+        while true {
+            let room = min(maximumByteCount - bytes.count, chunk.byteCount - 1) + 1
+            let count = try read(into: chunk, 0..<room)
+            if count == 0 { return bytes }
+            bytes.append(contentsOf: UnsafeRawBufferPointer(start: chunk.base, count: count))
+            if bytes.count > maximumByteCount { throw IOError(.read, name, .fileTooLarge) }
+        }
+    }
+
     /// Runs `body` while the terminal does not show what is typed: a password.
     public func withoutEcho<Value, Failure: Error>(
         _ body: () throws(Failure) -> Value

@@ -3,17 +3,17 @@ import SystemIO
 
 /// Small files, read and written as a whole.
 enum SmallFile {
-    private static let maximumByteCount = 1 << 20
+    static let maximumByteCount = 1 << 20
 
-    static func read(_ path: String) throws -> [UInt8] {
-        let file = try PosixFileSystem().open(path, .read)
-        let byteCount = Int(try file.byteCount())
-        guard byteCount <= maximumByteCount else {
-            throw CommandFailure("\(path) has \(byteCount) bytes, more than such a file has")
+    /// Reads a file or a pipe to its end.
+    static func read(_ path: String, maximumByteCount: Int = SmallFile.maximumByteCount) throws -> [UInt8] {
+        do throws(IOError) {
+            return try WholeFile.read(path, maximumByteCount: maximumByteCount)
+        } catch {
+            guard error.errno == .fileTooLarge else { throw error }
+            let limit = ByteCountText.format(Int64(maximumByteCount))
+            throw CommandFailure("\(path) has more than \(limit), too much for such a file")
         }
-        let buffer = IOBuffer(byteCount: max(byteCount, 1))
-        let count = try file.read(into: buffer, 0..<byteCount, at: 0)
-        return [UInt8](copying: buffer.bytes.extracting(0..<count))
     }
 
     /// Replaces the file at once: a reader finds the old content or the new one.

@@ -13,15 +13,15 @@ enum PasswordInput {
     /// The password from the file, else typed twice, else from the standard input.
     static func read(_ command: ParsedCommand, for user: String) throws -> String {
         if let path = command.textIfGiven(option.name), path != "-" {
-            return try firstLine(of: SequentialInput(path: path), path)
+            return try password(in: SmallFile.read(path), path)
         }
         let input = SequentialInput.standard
         if !input.isTerminal { return try firstLine(of: input, "the standard input") }
-        let password = try ask("password of \(user): ", input)
-        guard try ask("again: ", input) == password else {
+        let typed = try ask("password of \(user): ", input)
+        guard try ask("again: ", input) == typed else {
             throw CommandFailure("the two passwords differ; nothing was changed")
         }
-        return password
+        return typed
     }
 
     private static func ask(_ question: String, _ input: SequentialInput) throws -> String {
@@ -31,10 +31,11 @@ enum PasswordInput {
     }
 
     private static func firstLine(of input: SequentialInput, _ name: String) throws -> String {
-        let buffer = IOBuffer(byteCount: maximumByteCount)
+        // Room for a line that is too long in UTF-16 as well.
+        let buffer = IOBuffer(byteCount: 4 * maximumByteCount)
         var filled = 0
-        while filled < maximumByteCount {
-            let count = try input.read(into: buffer, filled..<maximumByteCount)
+        while filled < buffer.byteCount {
+            let count = try input.read(into: buffer, filled..<buffer.byteCount)
             filled += count
             if count == 0 || hasLineEnd(buffer, (filled - count)..<filled) { break }
         }
@@ -48,6 +49,9 @@ enum PasswordInput {
     /// The first line of a text with any byte order mark and line ends.
     static func password(in bytes: [UInt8], _ name: String) throws -> String {
         let line = TextEncoding.utf8(bytes).prefix { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }
+        if line.count > maximumByteCount {
+            throw CommandFailure("the password in \(name) is longer than \(maximumByteCount) bytes")
+        }
         guard let text = String(validating: line, as: UTF8.self) else {
             throw CommandFailure("the password in \(name) is not text")
         }
