@@ -102,7 +102,9 @@ public struct Logger: Sendable {
     /// Text as it stands in a line: quoted where a space, a quote, an equals sign or a control character is
     /// in it.
     static func quoted(_ text: String) -> String {
-        let plain = text.utf8.allSatisfy { $0 > 0x20 && $0 != 0x22 && $0 != 0x3D && $0 != 0x7F && $0 != 0x5C }
+        let plain = text.unicodeScalars.allSatisfy {
+            $0 != " " && $0 != "\"" && $0 != "=" && $0 != "\\" && $0.controlEscape == nil
+        }
         return plain && !text.isEmpty ? text : inQuotes(text)
     }
 
@@ -113,13 +115,9 @@ public struct Logger: Sendable {
             switch scalar {
             case "\"": result += "\\\""
             case "\\": result += "\\\\"
-            case "\n": result += "\\n"
-            case "\r": result += "\\r"
-            case "\t": result += "\\t"
             default:
-                if scalar.value < 0x20 || scalar.value == 0x7F {
-                    let digits = String(scalar.value, radix: 16)
-                    result += "\\u00" + (digits.count == 1 ? "0" : "") + digits
+                if let escape = scalar.controlEscape {
+                    result += escape
                 } else {
                     result.unicodeScalars.append(scalar)
                 }

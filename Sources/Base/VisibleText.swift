@@ -52,9 +52,39 @@ private func visibleText(_ scalar: Unicode.Scalar, escapesAllButASCII: Bool) -> 
     }
 }
 
+/// Text that stays on one line and cannot steer a terminal: control characters are written as in the log,
+/// `\n` or `\u001b`. Everything else is unchanged, so JSON stays valid.
+public func escapingControls(_ text: String) -> String {
+    // The UTF-8 of all controls outside of ASCII begins with one of these two bytes.
+    if text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F && $0 != 0xC2 && $0 != 0xE2 }) { return text }
+    var result = ""
+    for scalar in text.unicodeScalars {
+        if let escape = scalar.controlEscape {
+            result += escape
+        } else {
+            result.unicodeScalars.append(scalar)
+        }
+    }
+    return result
+}
+
 private func hexadecimal(_ number: UInt32) -> String { String(number, radix: 16, uppercase: true) }
 
 extension Unicode.Scalar {
+    /// The JSON escape of a control character, a line separator or a character that reverses the direction
+    /// of text; nil for all others.
+    var controlEscape: String? {
+        switch value {
+        case 0x09: return "\\t"
+        case 0x0A: return "\\n"
+        case 0x0D: return "\\r"
+        case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069:
+            let digits = String(value, radix: 16)
+            return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+        default: return nil
+        }
+    }
+
     /// Any kind of space, line ends not counted.
     var isSpace: Bool { self == "\t" || properties.generalCategory == .spaceSeparator }
 

@@ -133,8 +133,10 @@ final class Output {
     private let buffer = IOBuffer(byteCount: 2 * blockByteCount)
     private var filled = 0
 
-    func line(_ text: String) throws { try write(Array((text + "\n").utf8)) }
+    /// Writes one line. Control characters are escaped, since names in it may come from any client.
+    func line(_ text: String) throws { try write(Array((escapingControls(text) + "\n").utf8)) }
 
+    /// Writes bytes as they are: records, and tables, which have escaped their cells.
     func write(_ bytes: [UInt8]) throws {
         var written = 0
         while written < bytes.count {

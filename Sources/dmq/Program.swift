@@ -1,5 +1,6 @@
 import Base
 import DMQClient
+import Settings
 import SystemIO
 
 /// A command of `dmq`.
@@ -56,7 +57,7 @@ enum Program {
             // The reader of the output has closed it, as `head` does.
             return 0
         } catch {
-            complain(KafkaOptions.advice(error) ?? "\(error)")
+            if let advice = KafkaOptions.advice(error) { complain(advice) } else { complain(about: error) }
             return isWrongUsage(error) ? CommandLineError.exitStatus : 1
         }
     }
@@ -79,8 +80,17 @@ enum Program {
         }
     }
 
-    /// Prints a message on the standard error.
-    static func complain(_ text: String) {
+    /// Prints a message of one line on the standard error. Control characters are escaped, since names in it
+    /// may come from any client.
+    static func complain(_ text: String) { complain(lines: [text]) }
+
+    /// Prints an error; of several errors in the settings each has a line.
+    static func complain(about error: any Error) {
+        complain(lines: (error as? SettingErrors)?.errors.map(\.description) ?? ["\(error)"])
+    }
+
+    private static func complain(lines: [String]) {
+        let text = lines.map(escapingControls).joined(separator: "\n")
         let isColoured = StandardStream.error.isTerminal
         let name = isColoured ? "\u{1B}[31mdmq\u{1B}[0m" : "dmq"
         _ = try? StandardStream.error.write("\(name): \(text)\n")

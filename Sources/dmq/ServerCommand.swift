@@ -52,7 +52,7 @@ enum ServerCommand {
                 return 0
             }
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return CommandLineError.exitStatus
         }
         let logger = Logger(
@@ -83,10 +83,10 @@ enum ServerCommand {
                 serve(configuration, settings, configFile: configFile, logger) { audit.begin($0) }
             }
         } catch let error as SettingErrors {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return CommandLineError.exitStatus
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
     }
@@ -104,7 +104,7 @@ enum ServerCommand {
                 }
                 if !isTaken { continuation.resume() }
             } catch {
-                Program.complain("\(error)")
+                Program.complain(about: error)
                 continuation.resume()
             }
         }
@@ -129,7 +129,7 @@ enum ServerCommand {
         do {
             stopSignals = try StopSignals.catchAll()
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
         if let path = configFile, settings.hasSecrets, PosixFileSystem.isReadableByOthers(path) {
@@ -152,7 +152,7 @@ enum ServerCommand {
             }
             try node.start()
         } catch {
-            Program.complain("\(error)")
+            Program.complain(about: error)
             return 1
         }
         http?.begin(node)

@@ -1,4 +1,5 @@
-/// Rows of text with their columns below each other, for commands that people read.
+/// Rows of text with their columns below each other, for commands that people read. Cells often hold
+/// names that clients have chosen, so control characters in them are escaped.
 public struct TextTable: Sendable {
     /// Where a column's texts stand.
     public enum Alignment: Sendable { case left, right }
@@ -9,14 +10,14 @@ public struct TextTable: Sendable {
     /// - Parameter columns: the titles, and where the texts below them stand; numbers want the right.
     public init(columns: [(title: String, alignment: Alignment)]) {
         alignments = columns.map(\.alignment)
-        rows = [columns.map(\.title)]
+        rows = [columns.map { escapingControls($0.title) }]
     }
 
     /// Adds a row with as many cells as there are columns.
     public mutating func append(_ cells: [String]) {
         invariant(
             cells.count == alignments.count, "\(cells.count) cells in a table of \(alignments.count) columns")
-        rows.append(cells)
+        rows.append(cells.map(escapingControls))
     }
 
     /// Titles and rows, one a line, two spaces between columns, no spaces at a line's end.

@@ -13,7 +13,9 @@ enum CompletionCommand {
             }
             // A broker that does not respond only costs the names.
             let found = (try? await kind.names()) ?? []
-            try StandardStream.output.write(found.map { $0 + "\n" }.joined())
+            // The shell would print control characters, and could not use a name with escapes.
+            let printable = found.filter { escapingControls($0) == $0 }
+            try StandardStream.output.write(printable.map { $0 + "\n" }.joined())
             return 0
         }
         try StandardStream.output.write(CompletionScript(Program.description).text(command.path.last ?? ""))
