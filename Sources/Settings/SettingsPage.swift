@@ -147,7 +147,7 @@ public enum SettingsPage {
 
     private static func unservedTable() -> String {
         func unless(_ values: [String]) -> String {
-            values == [""] ? ", unless it is empty" : ", unless it is \(values.joined(separator: " or "))"
+            ", unless it is " + values.map { $0.isEmpty ? "empty" : $0 }.joined(separator: " or ")
         }
         let inFiles = "ignored in a file, "
         var text = "| key | of | what happens | because |\n| --- | --- | --- | --- |\n"

@@ -94,7 +94,7 @@ struct SettingsFileTests {
             listener.name.internal.ssl.client.auth=none
             confluent.metrics.reporter.topic.replicas=1
             metric.reporters=a.B
-            create.topic.policy.class.name=a.B
+            create.topic.policy.class.name=
             client.quota.callback.class=a.B
             remote.log.storage.system.enable=true
             log.message.timestamp.difference.max.ms=5

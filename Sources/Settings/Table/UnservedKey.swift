@@ -43,6 +43,12 @@ public struct UnservedKey: Sendable {
 
     /// Whole keys come before beginnings, longer beginnings before shorter.
     static func matching(_ name: String, _ scope: SettingScope) -> UnservedKey? {
+        // Kafka takes these keys for one listener too, or for one mechanism of a listener.
+        if name.hasPrefix(ListenerSetting.prefix),
+            let key = guards.first(where: { $0.scope == scope && name.hasSuffix("." + $0.name) })
+        {
+            return key
+        }
         var best: UnservedKey?
         for key in all where key.scope == scope {
             if !key.isPrefix && key.name == name { return key }
@@ -54,7 +60,44 @@ public struct UnservedKey: Sendable {
     }
 
     /// All of them, in the order of the page.
-    public static let all: [UnservedKey] = machine + security + plugins + past + elsewhere + ofTopics
+    public static let all: [UnservedKey] = guards + machine + security + plugins + past + elsewhere + ofTopics
+
+    /// Keys that decide what clients may do. Kafka's own classes are accepted: dmq behaves as they do.
+    private static let guards = [
+        guarding(
+            "principal.builder.class", unless: ["authenticator.DefaultKafkaPrincipalBuilder"],
+            "principals are the names of users, or follow ssl.principal.mapping.rules"),
+        guarding(
+            "sasl.server.callback.handler.class",
+            unless: [
+                "plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler",
+                "oauthbearer.OAuthBearerValidatorCallbackHandler",
+                "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+                "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+                "authenticator.SaslServerCallbackHandler",
+            ], "logins are checked with SCRAM credentials, the users of PLAIN or the issuer's keys"),
+        guarding(
+            "sasl.oauthbearer.jwt.validator.class",
+            unless: ["oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"],
+            "tokens are checked for their signature, times, audience and issuer only"),
+        guarding(
+            "ssl.engine.factory.class", unless: ["ssl.DefaultSslEngineFactory"],
+            "certificates are checked with the truststore only"),
+        UnservedKey(
+            "ssl.trustmanager.algorithm", .guarding(unless: ["", "PKIX", "SunPKIX", "SunX509", "X509"]),
+            "OpenSSL checks certificates with the truststore only"),
+        guarding("create.topic.policy.class.name", "only access control lists limit new topics"),
+        guarding("alter.config.policy.class.name", "only access control lists limit changes of settings"),
+    ]
+
+    /// - Parameter classes: below Kafka's package for security.
+    private static func guarding(
+        _ name: String, unless classes: [String] = [], _ behaviour: String
+    ) -> UnservedKey {
+        UnservedKey(
+            name, .guarding(unless: [""] + classes.map { "org.apache.kafka.common.security." + $0 }),
+            "dmq runs no Java classes, and \(behaviour)")
+    }
 
     private static let lanes = "dmq serves everything on its lanes; dmq.lanes says how many"
     private static let machine = [
@@ -93,13 +136,10 @@ public struct UnservedKey: Sendable {
     private static let security = [
         UnservedKey(
             "early.start.listeners", .ignored, "no listener serves clients before the metadata are known"),
-        UnservedKey("principal.builder.class", .ignored, "the principal is the name of the user"),
         UnservedKey("security.providers", .ignored, "OpenSSL computes all hashes"),
         UnservedKey("ssl.provider", .ignored, openSSL),
         UnservedKey("ssl.keymanager.algorithm", .ignored, openSSL),
-        UnservedKey("ssl.trustmanager.algorithm", .ignored, openSSL),
         UnservedKey("ssl.secure.random.implementation", .ignored, openSSL),
-        UnservedKey("ssl.engine.factory.class", .ignored, "dmq runs no Java classes"),
         UnservedKey("ssl.allow.dn.changes", .ignored, "new certificates may have any subject"),
         UnservedKey("ssl.allow.san.changes", .ignored, "new certificates may have any names"),
         UnservedKey(
@@ -113,15 +153,12 @@ public struct UnservedKey: Sendable {
         UnservedKey("sasl.oauthbearer.scope", .ignored, tokenOptions),
         UnservedKey("sasl.login.*", .ignored, "logins need no such setting"),
         UnservedKey("sasl.client.callback.handler.class", .ignored, "dmq runs no Java classes"),
-        UnservedKey("sasl.server.callback.handler.class", .ignored, "dmq runs no Java classes"),
         UnservedKey("password.encoder.*", .ignored, "dmq keeps no passwords"),
         UnservedKey("listener.name.*", .ignored, "it holds for all listeners, or has no effect in dmq"),
     ]
 
     private static let java = "dmq runs no Java classes; remove the key"
     private static let plugins = [
-        UnservedKey("create.topic.policy.class.name", .refusedUnless([""]), java),
-        UnservedKey("alter.config.policy.class.name", .refusedUnless([""]), java),
         UnservedKey("client.quota.callback.class", .refusedUnless([""]), java),
         UnservedKey(
             "config.providers", .refusedUnless([""]), "values are taken as they stand; write them out"),
