@@ -199,8 +199,10 @@ enum ConfigurationHandlers {
         }
     }
 
+    /// - Parameter resources: with the keys that the request names for each.
     private static func submit<Command: ControllerCommand>(
-        _ command: Command, about resources: [ConfigurationResource], refused: [Outcome],
+        _ command: Command, about resources: [(resource: ConfigurationResource, keys: [String])],
+        refused: [Outcome],
         isDraft: Bool, _ context: RequestContext, _ respond: @escaping @Sendable ([Outcome]) -> Void
     ) where Command.Outcome == [ConfigurationOutcome] {
         context.submit(command) { answer in
@@ -208,8 +210,12 @@ enum ConfigurationHandlers {
             switch answer.result {
             case .success(let done):
                 outcomes += done.map { Outcome($0.resource.type.rawValue, $0.resource.name, $0.refusal) }
+                let keys = Dictionary(resources.map { ($0.resource, $0.keys) }, uniquingKeysWith: +)
+                for outcome in done where outcome.refusal == nil && !isDraft {
+                    audit(outcome.resource, keys: keys[outcome.resource] ?? [], context)
+                }
             case .failure(let refusal):
-                outcomes += resources.map { Outcome($0.type.rawValue, $0.name, refusal) }
+                outcomes += resources.map { Outcome($0.resource.type.rawValue, $0.resource.name, refusal) }
             }
             for outcome in outcomes { note(outcome, isDraft, context) }
             respond(outcomes)
@@ -227,12 +233,18 @@ enum ConfigurationHandlers {
                 LogField("of", "\(ConfigurationResourceType(rawValue: outcome.type) ?? .broker)"),
                 LogField("name", outcome.name), LogField("peer", context.connection.peer),
             ])
-        switch ConfigurationResourceType(rawValue: outcome.type) {
-        case .topic: context.noteChange(.alterConfigurations, .topic, outcome.name)
-        case .group: context.noteChange(.alterConfigurations, .group, outcome.name)
+    }
+
+    private static func audit(_ resource: ConfigurationResource, keys: [String], _ context: RequestContext) {
+        let details = [LogField("keys", keys.sorted().joined(separator: ","))]
+        switch resource.type {
+        case .topic: context.noteChange(.alterConfigurations, .topic, resource.name, details)
+        case .group: context.noteChange(.alterConfigurations, .group, resource.name, details)
         case .clientMetrics:
-            context.noteClusterChange(.alterConfigurations, [LogField("subscription", outcome.name)])
-        default: context.noteClusterChange(.alterConfigurations, [LogField("broker", outcome.name)])
+            context.noteClusterChange(
+                .alterConfigurations, [LogField("subscription", resource.name)] + details)
+        default:
+            context.noteClusterChange(.alterConfigurations, [LogField("broker", resource.name)] + details)
         }
     }
 
@@ -256,7 +268,8 @@ enum ConfigurationHandlers {
         }
         submit(
             AlterConfigurations(replacements, validateOnly: request.validateOnly),
-            about: replacements.map(\.resource), refused: refused, isDraft: request.validateOnly, context
+            about: replacements.map { ($0.resource, Array($0.settings.keys)) }, refused: refused,
+            isDraft: request.validateOnly, context
         ) { outcomes in
             context.respond(
                 AlterConfigsResponse(
@@ -291,7 +304,8 @@ enum ConfigurationHandlers {
         }
         submit(
             IncrementalAlterConfigurations(changes, validateOnly: request.validateOnly),
-            about: changes.map(\.resource), refused: refused, isDraft: request.validateOnly, context
+            about: changes.map { ($0.resource, $0.changes.map(\.name)) }, refused: refused,
+            isDraft: request.validateOnly, context
         ) { outcomes in
             context.respond(
                 IncrementalAlterConfigsResponse(

@@ -77,12 +77,27 @@ enum CredentialHandlers {
             upsertions: request.upsertions.map(record))
         context.submit(command) { answer in
             switch answer.result {
-            case .success(let outcomes): respond(outcomes.map { ($0.user, $0.refusal) }, context)
+            case .success(let outcomes):
+                audit(request, refused: outcomes.filter { $0.refusal != nil }.map(\.user), context)
+                respond(outcomes.map { ($0.user, $0.refusal) }, context)
             case .failure(let refusal):
                 let names = Set(request.deletions.map(\.name) + request.upsertions.map(\.name))
                 respond(names.sorted().map { ($0, refusal) }, context)
             }
         }
+    }
+
+    private static func audit(
+        _ request: AlterUserScramCredentialsRequest, refused: [String], _ context: RequestContext
+    ) {
+        let refused = Set(refused.map { Array($0.utf8) })
+        func note(_ change: StaticString, _ user: String, _ mechanism: Int8) {
+            if refused.contains(Array(user.utf8)) { return }
+            let name = ScramMechanism(rawValue: mechanism)?.name ?? "\(mechanism)"
+            context.noteClusterChange(.alter, [LogField(change, user), LogField("mechanism", name)])
+        }
+        for deletion in request.deletions { note("removedPasswordOf", deletion.name, deletion.mechanism) }
+        for upsertion in request.upsertions { note("setPasswordOf", upsertion.name, upsertion.mechanism) }
     }
 
     /// Clients send the salted password; the server keeps only what it needs to check a login.

@@ -21,7 +21,9 @@ enum GroupHandlers {
         },
         ServedAPI(0...5, .group(.read)) { (request: LeaveGroupRequest, context) in
             context.askGroup(request.groupID, .read, .leave(request, context.groupCaller)) {
-                if case .leave(let answer) = $0 { context.respond(answer) }
+                guard case .leave(let answer) = $0 else { return }
+                context.noteRemovals(request, answer)
+                context.respond(answer)
             }
         },
         ServedAPI(0...6, .group(.describe)) { (request: DescribeGroupsRequest, context) in
@@ -171,9 +173,7 @@ enum GroupHandlers {
             let results = answers.compactMap {
                 if case .delete(let result) = $0 { result } else { nil }
             }
-            for result in results where result.errorCode == .none {
-                context.noteChange(.delete, .group, result.groupID)
-            }
+            for result in results { context.noteDeletion(ofGroup: result.groupID, result.errorCode) }
             context.respond(DeleteGroupsResponse(results: results))
         }
     }

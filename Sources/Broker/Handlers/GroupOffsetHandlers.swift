@@ -63,8 +63,10 @@ enum GroupOffsetHandlers {
             }
         }
         if known.topics.isEmpty && !request.topics.isEmpty { return context.respond(refused) }
-        context.groups.ask(request.groupID, .commit(known, context.groupCaller)) { [refused] answer in
+        context.groups.ask(request.groupID, .commit(known, context.groupCaller)) {
+            [known, refused] answer in
             guard case .commit(let response) = answer else { return }
+            context.noteCommit(known, response)
             var codes = response.topics.flatMap(\.partitions).map(\.errorCode).makeIterator()
             var whole = refused
             for (place, topic) in isKnown.enumerated() {

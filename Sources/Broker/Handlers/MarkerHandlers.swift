@@ -25,6 +25,9 @@ enum MarkerHandlers {
             }
         }
         let answers = GatheredAnswers<ErrorCode>(count: parts.count) { codes in
+            for (part, code) in zip(parts, codes) where code == .none {
+                context.noteMarker(part.end, in: part.partition)
+            }
             respond(request, codes, context)
         }
         for (number, part) in parts.enumerated() {

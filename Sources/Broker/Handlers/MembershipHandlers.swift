@@ -49,6 +49,7 @@ enum MembershipHandlers {
         context.submit(command) { answer in
             switch answer.result {
             case .success(let granted):
+                context.noteRegistration(ofBroker: request.brokerID)
                 context.respond(BrokerRegistrationResponse(brokerEpoch: granted.epoch))
             case .failure(let refusal):
                 // Usual for a broker with an empty disk, until it has the metadata.

@@ -131,6 +131,7 @@ enum MetadataHandler {
                 switch outcome.result {
                 case .failure(let refusal): refused(outcome.name, refusal)
                 case .success(let created):
+                    context.noteChange(.create, .topic, outcome.name)
                     context.core.logger.log(
                         .info, "topic created automatically",
                         [

@@ -105,9 +105,12 @@ enum QuotaHandlers {
             switch answer.result {
             case .success(let outcomes):
                 if !request.validateOnly {
+                    let asked = Dictionary(changes.map { ($0.entity, $0.values) }) { first, _ in first }
                     for outcome in outcomes where outcome.refusal == nil {
+                        let keys = (asked[outcome.entity] ?? [:]).keys.sorted().joined(separator: ",")
                         context.noteClusterChange(
-                            .alterConfigurations, [LogField("quotasOf", outcome.entity)])
+                            .alterConfigurations,
+                            [LogField("quotasOf", outcome.entity), LogField("keys", keys)])
                     }
                 }
                 respond(outcomes.map { ($0.entity, $0.refusal) }, context)

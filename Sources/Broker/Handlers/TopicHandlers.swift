@@ -69,6 +69,8 @@ enum TopicHandlers {
                 for outcome in outcomes {
                     switch outcome.result {
                     case .success(let made):
+                        // Also after a time-out, which does not stop the change.
+                        if !request.validateOnly { context.noteChange(.create, .topic, outcome.name) }
                         answers.append(
                             answer.late.map { failed(outcome.name, $0, context) }
                                 ?? created(outcome.name, made, request.validateOnly, context))
@@ -125,7 +127,6 @@ enum TopicHandlers {
                     LogField("topic", name), LogField("peer", context.connection.peer),
                     LogField("partitions", made.partitionCount),
                 ])
-            context.noteChange(.create, .topic, name)
         }
         var answer = Created(
             name: name, topicID: isDraft ? .none : made.id, errorMessage: nil,
@@ -212,11 +213,11 @@ enum TopicHandlers {
     ) -> Deleted {
         switch outcome.result {
         case .success(let topic):
+            context.noteChange(.delete, .topic, topic.name)
             if let late { return failed(topic.name, topic.id, late, context) }
             context.core.logger.log(
                 .info, "topic deleted",
                 [LogField("topic", topic.name), LogField("peer", context.connection.peer)])
-            context.noteChange(.delete, .topic, topic.name)
             return Deleted(name: topic.name, topicID: topic.id)
         case .failure(let refusal):
             return failed(outcome.topic.name, outcome.topic.id, refusal, context)
@@ -255,8 +256,8 @@ enum TopicHandlers {
                 case .success(let outcomes): outcomes.map { ($0.name, $0.refusal ?? answer.late) }
                 case .failure(let refusal): topics.map { ($0.name, refusal) }
                 }
-            if !request.validateOnly {
-                for outcome in outcomes where outcome.refusal == nil {
+            if !request.validateOnly, case .success(let decided) = answer.result {
+                for outcome in decided where outcome.refusal == nil {
                     context.noteChange(.alter, .topic, outcome.name)
                 }
             }

@@ -75,6 +75,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
         isOver = true
         if let timer { lane.cancel(timer) }
         context.broker.coordinationWaits.remove(self)
+        context.noteCoordination(request, response)
         context.respond(response)
     }
 

@@ -59,21 +59,29 @@ extension RequestContext {
 
     // MARK: Audit
 
-    func noteDenial(of operation: AccessOperation, _ type: ResourceType, _ name: String) {
-        let access = AuditLog.Access(
+    /// Whether the caller's changes are audited. Without users, an authorizer or an audit topic the lines
+    /// would only repeat the ordinary log.
+    var isAudited: Bool {
+        broker.isAuthorizing || core.configuration.auditSink != nil || caller.principal != .anonymous
+    }
+
+    func access(_ operation: AccessOperation, _ type: ResourceType, _ name: String) -> AuditLog.Access {
+        AuditLog.Access(
             principal: caller.principal, host: caller.host, operation: operation, type: type, name: name)
-        broker.audit.noteDenial(access, request: header.name, now: core.lane.now)
+    }
+
+    func noteDenial(of operation: AccessOperation, _ type: ResourceType, _ name: String) {
+        broker.audit.noteDenial(access(operation, type, name), request: header.name, now: core.lane.now)
     }
 
     /// Writes a change by an administrator to the audit log.
+    /// - Parameter details: names of what has changed; never values, which may be secret.
     func noteChange(
         _ operation: AccessOperation, _ type: ResourceType, _ name: String,
         _ details: @autoclosure () -> [LogField] = []
     ) {
-        if !broker.isAuthorizing { return }
-        let access = AuditLog.Access(
-            principal: caller.principal, host: caller.host, operation: operation, type: type, name: name)
-        broker.audit.noteChange(access, request: header.name, details())
+        if !isAudited { return }
+        broker.audit.noteChange(access(operation, type, name), request: header.name, details())
     }
 
     func noteClusterChange(_ operation: AccessOperation, _ details: @autoclosure () -> [LogField] = []) {
