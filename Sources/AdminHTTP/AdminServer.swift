@@ -4,8 +4,8 @@ internal import Synchronization
 public import SystemIO
 public import Transport
 
-/// The HTTP interface of a node: takes over the connections that the listeners find to speak HTTP, and has
-/// each served by a thread of its own, which waits for the lanes while they never wait for it.
+/// The HTTP interface of a node: takes over the connections that the listeners find to speak HTTP, and
+/// serves them on threads of its own, which wait for the lanes while these never wait for them.
 ///
 ///     let server = AdminServer(HTTPSettings(settings), timeSource: clock, logger: logger)
 ///     let node = try BrokerNode(configuration, ..., http: server)
@@ -19,18 +19,24 @@ public import Transport
 public final class AdminServer: HTTPHandler, @unchecked Sendable {
     // @unchecked: what changes is touched with the monitor's lock held only.
 
+    typealias Places = ConnectionPlaces<HTTPConnection>
+
     let settings: HTTPSettings
     let timeSource: any TimeSource
     let counters = RequestCounters()
+    let scheduler: CallScheduler
     private let logger: Logger
     private let monitor = Monitor()
     private var servedNode: BrokerNode?
-    /// Adopted, and not yet with a thread.
+    private var places: Places
+    /// Adopted, and not yet with libmicrohttpd.
     private var arrivals: [HTTPConnection] = []
     /// By the descriptors that libmicrohttpd has of them.
     private var open: [Int32: HTTPConnection] = [:]
     /// Requests that have arrived and are not answered to their end.
     private var answeringCount = 0
+    /// Connections that libmicrohttpd has suspended; it cannot stop while there are any.
+    private var suspendedCount = 0
     private var thread: JoinableThread?
     /// When the thread looks at deadlines again.
     private var wakesAt = UInt64.max
@@ -43,6 +49,8 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         self.settings = settings
         self.timeSource = timeSource
         self.logger = logger.named("http")
+        scheduler = CallScheduler(timeSource: timeSource)
+        places = Places(limit: settings.connectionCount)
     }
 
     /// The node serves from now on.
@@ -63,7 +71,6 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         let connection = HTTPConnection(socket, listener: listener)
         let refusal: RequestRefusal? = monitor.locked {
             if isStopping { return .stopping }
-            if arrivals.count + open.count >= settings.connectionCount { return .tooManyConnections }
             if thread == nil {
                 do throws(IOError) {
                     thread = try JoinableThread(name: "http") { [self] in run() }
@@ -71,6 +78,13 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
                     logger.log(.error, "no thread for HTTP", [LogField("reason", error)])
                     return .tooManyConnections
                 }
+            }
+            switch places.admit(connection, mayClose: { !$0.isWorking }) {
+            case .admitted: break
+            case .replacing(let oldest):
+                counters.noteRefusedConnection()
+                oldest.socket.disconnect()
+            case .refused: return .tooManyConnections
             }
             arrivals.append(connection)
             monitor.wakeAll()
@@ -92,11 +106,13 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
                 guard let daemon, give(connection, to: daemon) else {
                     logger.log(
                         .error, "HTTP connection not served", [LogField("peer", connection.socket.address)])
+                    monitor.locked { places.remove(connection) }
                     connection.refuse(.tooManyConnections)
                     continue
                 }
             }
         }
+        monitor.locked { while suspendedCount > 0 { monitor.wait() } }
         daemon?.stop()
     }
 
@@ -151,21 +167,28 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         if connection.deadline < wakesAt { monitor.wakeAll() }
     }
 
-    // MARK: On the threads of connections
+    // MARK: On the thread of libmicrohttpd
 
     /// The connection that libmicrohttpd knows by a descriptor.
     func connection(_ descriptor: Int32) -> HTTPConnection? { monitor.locked { open[descriptor] } }
 
-    /// Its thread has ended, and the descriptor is about to be closed.
+    /// The descriptor is about to be closed.
     func connectionEnded(_ descriptor: Int32) {
-        let ended = monitor.locked { open.removeValue(forKey: descriptor) }
+        let ended = monitor.locked {
+            if let connection = open[descriptor] { places.remove(connection) }
+            return open.removeValue(forKey: descriptor)
+        }
         // Closed out here, where nobody waits for the lock.
         ended?.node = nil
     }
 
     /// A request's head is here: its body is to follow in time.
-    func requestBegan(on connection: HTTPConnection) {
-        monitor.locked { bound(connection, milliseconds: settings.requestMilliseconds) }
+    /// - Returns: false for a connection of the reserve.
+    func requestBegan(on connection: HTTPConnection) -> Bool {
+        monitor.locked {
+            bound(connection, milliseconds: settings.requestMilliseconds)
+            return places.claimRegularPlace(connection)
+        }
     }
 
     /// A request is here, whole.
@@ -173,15 +196,39 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         monitor.locked {
             answeringCount += 1
             connection.isAnswering = true
+            connection.isWorking = true
             connection.isReading = isReading
             // Of the waits for lanes each has a bound of its own.
             connection.deadline = .max
         }
     }
 
+    /// Finds the answer to a request on other threads, while its connection is suspended.
+    /// - Parameter resume: called once, on any thread.
+    func answer(
+        _ request: HTTPRequest, on connection: HTTPConnection,
+        resume: @escaping @Sendable (HTTPAnswer) -> Void
+    ) {
+        let isLate = monitor.locked {
+            if !isStopping { suspendedCount += 1 }
+            return isStopping
+        }
+        if isLate { return resume(RequestRefusal.stopping.answer) }
+        dispatch(request, on: connection) { [self] answer in
+            resume(answer)
+            monitor.locked {
+                suspendedCount -= 1
+                if suspendedCount == 0 && isStopping { monitor.wakeAll() }
+            }
+        }
+    }
+
     /// The answer is known, and to be taken in time.
     func answerFound(on connection: HTTPConnection) {
-        monitor.locked { bound(connection, milliseconds: settings.requestMilliseconds) }
+        monitor.locked {
+            connection.isWorking = false
+            bound(connection, milliseconds: settings.requestMilliseconds)
+        }
     }
 
     /// The answer is sent, or the connection is at its end.
@@ -196,6 +243,8 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             bound(connection, milliseconds: settings.idleMilliseconds + settings.requestMilliseconds)
         }
     }
+
+    // MARK: On the threads of requests
 
     /// The way of a connection to the lanes; it is made once.
     func nodeConnection(of connection: HTTPConnection) throws(RequestRefusal) -> NodeConnection {
@@ -224,7 +273,8 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         guard mayGoOn else { throw .stopping }
         let made = NodeConnection(socket)
         if let authorization = connection.authorization {
-            let milliseconds = try made.logIn(HTTPLogin(authorization), at: node)
+            let milliseconds = try made.logIn(
+                HTTPLogin(authorization), at: node, listener: connection.listener)
             if milliseconds > 0 { made.sessionEnd = moment(afterMilliseconds: milliseconds) }
         }
         connection.node = made
@@ -240,7 +290,8 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             let deadline = moment(afterMilliseconds: Self.drainMilliseconds)
             isStopping = true
             monitor.wakeAll()
-            // Who reads may wait for records that do not come.
+            // Readers may wait for records that do not come.
+            scheduler.interruptReading()
             for connection in open.values where connection.isReading { connection.nodeSocket?.disconnect() }
             while answeringCount > 0, monitor.wait(untilMonotonic: deadline) {}
             for connection in open.values { connection.nodeSocket?.disconnect() }
@@ -252,6 +303,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             thread = nil
             return started
         }
+        scheduler.finish()
         started?.join()
         monitor.locked { servedNode = nil }
     }

@@ -1,7 +1,6 @@
 internal import Base
 internal import Broker
 internal import KafkaProtocol
-internal import RecordFormat
 internal import SystemIO
 
 /// A request on its way to an answer, as its endpoint sees it.
@@ -33,49 +32,22 @@ struct Call {
     /// How long the node may take to answer, in milliseconds.
     var patience: Int32 { Int32(clamping: server.settings.requestMilliseconds) }
 
+    /// How long to wait for a response: the node reports its own time-out before that.
+    var answerMilliseconds: Int64 { 2 * Int64(patience) }
+
     /// Asks the node by Kafka's protocol, as a client would, and waits for the answer.
     func ask<Request: RequestMessage>(
         _ request: Request, version: Int16
     ) throws(RequestRefusal) -> Request.Response {
-        try askForFrame(request, version: version).0
+        try server.nodeConnection(of: connection).ask(request, version: version).0
     }
 
-    /// The same, with the bytes that the answer was read from.
-    func askForFrame<Request: RequestMessage>(
+    /// The same without keeping the thread, and with the bytes that the answer was read from.
+    func begin<Request: RequestMessage>(
         _ request: Request, version: Int16
-    ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {
-        try server.nodeConnection(of: connection).ask(request, version: version)
-    }
-
-    /// How long to wait for a leader: longer than an election takes.
-    private static let electionNanoseconds: UInt64 = 3_000_000_000
-    private static let retryNanoseconds: UInt64 = 20_000_000
-
-    /// Asks the broker that leads a partition, this one or another, and waits for its answer.
-    /// - Parameter code: finds the partition's error in the answer.
-    func askLeader<Request: RequestMessage>(
-        of partition: TopicPartition, _ request: Request, version: Int16,
-        code: (Request.Response) -> ErrorCode?
-    ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {
-        let start = server.timeSource.monotonicNanoseconds()
-        while true {
-            let own = try askForFrame(request, version: version)
-            if code(own.0) != .notLeaderOrFollower { return own }
-            let answer = try node().askLeader(
-                of: partition, request, version: version, milliseconds: Int64(patience))
-            switch answer {
-            case .response(let response, let frame):
-                if code(response) != .notLeaderOrFollower { return (response, frame) }
-            case .noOtherLeader: break
-            case .silence(let broker):
-                throw .unavailable(
-                    "Broker \(broker), which leads \(partition), has not responded; the request may still "
-                        + "take effect.", hint: "Check whether it did, then try again.")
-            }
-            let now = server.timeSource.monotonicNanoseconds()
-            if now - start > Self.electionNanoseconds { return own }
-            Pause().wait(nanoseconds: Self.retryNanoseconds)
-        }
+    ) throws(RequestRefusal) -> CallStep<(Request.Response, BufferSlice)> {
+        try server.nodeConnection(of: connection)
+            .begin(request, version: version, milliseconds: answerMilliseconds)
     }
 
     /// Asks all other brokers of the cluster the same, as one of them, and waits for them.

@@ -21,16 +21,32 @@ struct Endpoint: Sendable {
     let answer: Content
     /// Statuses of refusals beside those that every endpoint has.
     var refusals: [Int] = []
-    let run: @Sendable (Call) throws(RequestRefusal) -> HTTPAnswer
+    let begin: @Sendable (Call) throws(RequestRefusal) -> CallStep<HTTPAnswer>
 
     let parts: [Substring]
     /// Answered without a user and under any name: for load balancers.
     var isOpen: Bool { path.hasPrefix("/health/") }
 
+    var pool: CallScheduler.Pool { isOpen ? .probes : path == "/metrics" ? .metrics : .requests }
+
+    /// An endpoint whose handler keeps its thread until it has the answer.
     init(
         _ method: String, _ path: String, _ name: String, _ summary: String, parameters: [Parameter] = [],
         body: Schema? = nil, status: Int = 200, answer: Content, refusals: [Int] = [],
         run: @escaping @Sendable (Call) throws(RequestRefusal) -> HTTPAnswer
+    ) {
+        self.init(
+            method, path, name, summary,
+            waiting: { (call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> in .done(try run(call)) },
+            parameters: parameters, body: body, status: status, answer: answer, refusals: refusals)
+    }
+
+    /// An endpoint whose requests may wait for long.
+    init(
+        _ method: String, _ path: String, _ name: String, _ summary: String,
+        waiting begin: @escaping @Sendable (Call) throws(RequestRefusal) -> CallStep<HTTPAnswer>,
+        parameters: [Parameter] = [], body: Schema? = nil, status: Int = 200, answer: Content,
+        refusals: [Int] = []
     ) {
         self.method = method
         self.path = path
@@ -41,7 +57,7 @@ struct Endpoint: Sendable {
         self.status = status
         self.answer = answer
         self.refusals = refusals
-        self.run = run
+        self.begin = begin
         parts = path.split(separator: "/", omittingEmptySubsequences: true)
     }
 

@@ -37,6 +37,12 @@ enum EndpointTable {
         throw refusal
     }
 
+    /// Whether a request is a probe or a scrape, which are served beyond the limit of connections.
+    static func isForMonitoring(_ request: HTTPRequest) -> Bool {
+        guard let (endpoint, _) = try? find(request.method, request.path) else { return false }
+        return endpoint.pool != .requests
+    }
+
     static func undecodable(_ text: String) -> RequestRefusal {
         .badRequest(
             "\"\(text)\" cannot be decoded.",
@@ -95,22 +101,44 @@ extension AdminServer {
         return (endpoint, values)
     }
 
-    /// Answers a request. Waits for the lanes as long as that takes.
-    func answer(_ request: HTTPRequest, on connection: HTTPConnection) -> HTTPAnswer {
-        if settings.hasConsole, let page = ConsolePages.answer(request) { return page }
-        do throws(RequestRefusal) {
-            let (endpoint, values) = try prepared(request)
-            try authenticate(request, endpoint, on: connection)
-            let call = Call(server: self, connection: connection, body: request.body, values: values)
-            try call.waitForConsistency()
-            return try endpoint.run(call)
-        } catch {
-            var answer = error.answer
-            if error.status == 401 && request.isFromConsole {
-                // For Basic browsers would show a dialog of their own.
-                answer.headers = [("WWW-Authenticate", "Console realm=\"dmq\"")]
+    /// The answer to the liveness probe, which needs neither the node nor another thread; nil for other
+    /// requests.
+    func immediateAnswer(_ request: HTTPRequest) -> HTTPAnswer? {
+        let isProbe = request.method == "GET" && request.path == HealthEndpoints.livenessPath
+        return isProbe && request.query.isEmpty ? HealthEndpoints.liveness : nil
+    }
+
+    /// Has a request handled by a thread of its pool.
+    /// - Parameter done: called once, on any thread.
+    func dispatch(
+        _ request: HTTPRequest, on connection: HTTPConnection, done: @escaping @Sendable (HTTPAnswer) -> Void
+    ) {
+        let pool = (try? EndpointTable.find(request.method, request.path))?.0.pool ?? .requests
+        scheduler.run(in: pool, isReading: request.method == "GET") {
+            [self] () throws(RequestRefusal) -> CallStep<HTTPAnswer> in
+            try begin(request, on: connection)
+        } done: { result in
+            switch result {
+            case .success(let answer): done(answer)
+            case .failure(let refusal):
+                var answer = refusal.answer
+                if refusal.status == 401 && request.isFromConsole {
+                    // For Basic browsers would show a dialog of their own.
+                    answer.headers = [("WWW-Authenticate", "Console realm=\"dmq\"")]
+                }
+                done(answer)
             }
-            return answer
         }
+    }
+
+    private func begin(
+        _ request: HTTPRequest, on connection: HTTPConnection
+    ) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        if settings.hasConsole, let page = ConsolePages.answer(request) { return .done(page) }
+        let (endpoint, values) = try prepared(request)
+        try authenticate(request, endpoint, on: connection)
+        let call = Call(server: self, connection: connection, body: request.body, values: values)
+        try call.waitForConsistency()
+        return try endpoint.begin(call)
     }
 }

@@ -6,8 +6,8 @@ internal import SystemIO
 /// libmicrohttpd reads and writes it by a descriptor of its own; this one is there to end it when it takes
 /// too long.
 final class HTTPConnection: @unchecked Sendable {
-    // @unchecked: `node` and `authorization` are touched by the thread of the connection only, whatever else
-    // changes with the server's lock held only.
+    // @unchecked: `node` and `authorization` are touched by one step of a request at a time, and when the
+    // connection has ended. Everything else changes with the server's lock held only.
 
     let socket: Socket
     /// The name of the listener that it came in at.
@@ -16,6 +16,8 @@ final class HTTPConnection: @unchecked Sendable {
     var deadline = UInt64.max
     /// A request is here, and not answered to its end.
     var isAnswering = false
+    /// That request has no answer yet.
+    var isWorking = false
     /// That request changes nothing.
     var isReading = false
     /// What `node` waits at, so that the wait can be ended.
@@ -30,7 +32,7 @@ final class HTTPConnection: @unchecked Sendable {
         self.listener = listener
     }
 
-    /// Answers on the socket itself, for connections that get no thread, and lets it go.
+    /// Answers on the socket itself, for connections that libmicrohttpd does not get.
     func refuse(_ refusal: RequestRefusal) {
         let body = refusal.answer.body
         let head =
@@ -43,4 +45,10 @@ final class HTTPConnection: @unchecked Sendable {
         _ = try? socket.receive(into: waste, 0..<waste.byteCount)
         try? socket.finishSending()
     }
+}
+
+extension HTTPConnection: Hashable {
+    static func == (left: HTTPConnection, right: HTTPConnection) -> Bool { left === right }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 }

@@ -1,10 +1,10 @@
 internal import Base
 internal import CMicrohttpd
 
-/// libmicrohttpd: reads requests and writes answers, with a thread for each connection.
+/// libmicrohttpd: reads requests and writes responses, on one thread that waits for no client.
 ///
-/// It knows connections by a descriptor of its own, calls the server for each request on the thread of its
-/// connection, and closes the descriptor at the end.
+/// It knows connections by a descriptor of its own, which it closes at the end. A connection is suspended
+/// while the server works on its request.
 struct HTTPDaemon {
     private let daemon: OpaquePointer
 
@@ -16,7 +16,8 @@ struct HTTPDaemon {
         settings.connections = UInt32(clamping: server.settings.connectionCount + 16)
         settings.idle_seconds = UInt32(clamping: (server.settings.idleMilliseconds + 999) / 1000)
         settings.connection_memory = 32 << 10
-        settings.stack_size = 512 << 10
+        // The reserve, and as many that are being closed.
+        settings.connections += UInt32(2 * AdminServer.Places.reserveCount)
         settings.context = Unmanaged.passUnretained(server).toOpaque()
         settings.requested = { context, connection, url, method, _, bytes, byteCount, slot in
             guard let context, let connection, let url, let method, let byteCount, let slot else {
@@ -43,36 +44,49 @@ struct HTTPDaemon {
         daemon = started
     }
 
-    /// Gives a connection its thread.
+    /// Hands a connection over.
     /// - Parameter descriptor: closed by the daemon, in any case.
     func add(_ descriptor: Int32) -> Bool { dmq_http_add(daemon, descriptor) != 0 }
 
-    /// Ends all connections and waits for their threads.
+    /// Ends all connections and waits for the thread. No connection may be suspended.
     func stop() { MHD_stop_daemon(daemon) }
 
     // MARK: Calls of the library
 
-    /// Called with the head of a request, then with each part of its body, then once more.
+    /// Called with the head of a request, then with each part of its body, then until it has a response.
     private static func requested(_ call: dmq_http_call) -> MHD_Result {
         let server = Unmanaged<AdminServer>.fromOpaque(call.context).takeUnretainedValue()
         guard let kept = call.slot.pointee else { return began(call, server) }
         let exchange = Unmanaged<HTTPExchange>.fromOpaque(kept).takeUnretainedValue()
         if call.byte_count.pointee > 0 { return exchange.take(call) ? .YES : .NO }
         if exchange.isAnswered { return .YES }
-        let request = exchange.request
-        server.requestArrived(on: exchange.connection, isReading: request.method == "GET")
+        if let answer = exchange.foundAnswer { return send(answer, exchange, server, call.connection) }
+        if exchange.isComplete {
+            exchange.suspend()
+            server.answer(exchange.request, on: exchange.connection) { exchange.resume(with: $0) }
+            return .YES
+        }
+        exchange.isComplete = true
+        server.requestArrived(on: exchange.connection, isReading: exchange.request.method == "GET")
         let answer =
-            exchange.isTooLong
-            ? RequestRefusal.bodyTooLong.answer
-            : server.answer(request, on: exchange.connection)
-        return send(answer, exchange, server, call.connection)
+            exchange.isTooLong ? RequestRefusal.bodyTooLong.answer : server.immediateAnswer(exchange.request)
+        if let answer { return send(answer, exchange, server, call.connection) }
+        // Suspended in the next call. If it were now, the library would read once more when it resumes, and
+        // drop the response for a client that has shut down its sending side.
+        return .YES
     }
 
     private static func began(_ call: dmq_http_call, _ server: AdminServer) -> MHD_Result {
         guard let connection = server.connection(dmq_http_descriptor(call.connection)) else { return .NO }
         let exchange = HTTPExchange(call, on: connection, bodyLimit: server.settings.bodyByteCount)
         call.slot.pointee = Unmanaged.passRetained(exchange).toOpaque()
-        server.requestBegan(on: connection)
+        exchange.isLast = !server.requestBegan(on: connection)
+        if exchange.isLast && !EndpointTable.isForMonitoring(exchange.request) {
+            server.counters.noteRefusedConnection()
+            var answer = RequestRefusal.tooManyConnections.answer
+            answer.headers.append(("Retry-After", "1"))
+            return send(answer, exchange, server, call.connection)
+        }
         // What is refused for its head is refused before its body is read.
         if HTTPExchange.announcesTooMuch(call, limit: server.settings.bodyByteCount) {
             return send(RequestRefusal.bodyTooLong.answer, exchange, server, call.connection)
@@ -95,6 +109,7 @@ struct HTTPDaemon {
         }
         defer { MHD_destroy_response(response) }
         MHD_add_response_header(response, "Content-Type", answer.contentType)
+        if exchange.isLast { MHD_add_response_header(response, "Connection", "close") }
         if !answer.isCacheable { MHD_add_response_header(response, "Cache-Control", "no-store") }
         for header in answer.headers { MHD_add_response_header(response, header.name, header.value) }
         return MHD_queue_response(connection, UInt32(clamping: answer.status), response)

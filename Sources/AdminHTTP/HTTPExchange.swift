@@ -1,7 +1,10 @@
+internal import Base
 internal import CMicrohttpd
 
-/// A request that is arriving.
-final class HTTPExchange {
+/// A request from its head to its response.
+final class HTTPExchange: @unchecked Sendable {
+    // @unchecked: touched by the thread of the library only, except in `resume`, which takes a lock.
+
     let connection: HTTPConnection
     let method: String
     let path: String
@@ -19,10 +22,18 @@ final class HTTPExchange {
     private var receivedByteCount = 0
     /// The answer is under way: nothing more is to be done about it.
     var isAnswered = false
+    /// Head and body are here.
+    var isComplete = false
+    /// The connection is in the reserve, and ends after the response.
+    var isLast = false
+    /// The library's connection; valid while it is suspended.
+    private let handle: OpaquePointer
+    private let found = Locked<HTTPAnswer?>(nil)
 
     init(_ call: dmq_http_call, on connection: HTTPConnection, bodyLimit: Int) {
         self.connection = connection
         self.bodyLimit = bodyLimit
+        handle = call.connection
         let word = String(cString: call.method)
         method = word
         path = String(cString: call.url)
@@ -42,6 +53,17 @@ final class HTTPExchange {
                 return .YES
             }, Unmanaged.passUnretained(self).toOpaque())
     }
+
+    /// Has the library leave the connection alone until `resume`. Only within its call for the request.
+    func suspend() { MHD_suspend_connection(handle) }
+
+    /// Has the library call again for `foundAnswer`. From any thread.
+    func resume(with answer: HTTPAnswer) {
+        found.withLock { $0 = answer }
+        MHD_resume_connection(handle)
+    }
+
+    var foundAnswer: HTTPAnswer? { found.withLock { $0 } }
 
     /// Takes a part of the body.
     /// - Returns: false when so much has come that nothing more is worth to be read.

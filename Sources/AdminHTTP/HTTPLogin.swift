@@ -39,20 +39,23 @@ extension AdminServer {
         if request.authorization != nil {
             _ = try nodeConnection(of: connection)
         } else if let node, node.needsLogin(listener: connection.listener) {
+            guard node.takesPasswords(listener: connection.listener) else { throw .needsToken }
             throw .unauthorized("This listener needs a user and a password, or a token.")
         }
     }
 }
 
 extension NodeConnection {
-    /// Authenticates on the connection's own thread; with SCRAM, so that a password stays here.
+    /// Authenticates with one of the listener's mechanisms, on the thread of the request.
     /// - Returns: after how many milliseconds the session ends; 0: never.
-    func logIn(_ login: HTTPLogin, at node: BrokerNode) throws(RequestRefusal) -> Int64 {
+    func logIn(_ login: HTTPLogin, at node: BrokerNode, listener: String) throws(RequestRefusal) -> Int64 {
         let credentials: SaslLogin
         switch login {
         case .password(let user, let password):
-            let mechanism = node.scramMechanism(of: user)
-            credentials = SaslLogin(.scram(mechanism), user: user, password: password)
+            guard let mechanism = node.passwordMechanism(of: user, listener: listener) else {
+                throw .needsToken
+            }
+            credentials = SaslLogin(mechanism, user: user, password: password)
         case .token(let token): credentials = SaslLogin(TokenSource(.text(token)))
         }
         let begun = try ask(SaslHandshakeRequest(mechanism: credentials.mechanism.name), version: 1).0

@@ -3,7 +3,7 @@ internal import KafkaProtocol
 internal import SystemIO
 
 /// The way to the lanes of the node for one HTTP connection: Kafka's protocol over a connection within the
-/// process, one request after the other. Its thread waits for each answer; the lanes wait for nobody.
+/// process, one request after the other. The lanes never wait for it.
 final class NodeConnection {
     private let socket: Socket
     private var nextCorrelationID: Int32 = 0
@@ -24,20 +24,44 @@ final class NodeConnection {
     func ask<Request: RequestMessage>(
         _ request: Request, version: Int16
     ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {
+        try send(request, version: version)
+        return try receive(Request.self, version: version)
+    }
+
+    /// As `ask`, but returns the wait for the response.
+    @_semantics("optimize.sil.specialize.generic.never")
+    func begin<Request: RequestMessage>(
+        _ request: Request, version: Int16, milliseconds: Int64
+    ) throws(RequestRefusal) -> CallStep<(Request.Response, BufferSlice)> {
+        try send(request, version: version)
+        return .waiting(CallWait(for: socket, atMostMilliseconds: milliseconds)) {
+            [self] (end: CallWait.End) throws(RequestRefusal) -> CallStep<(Request.Response, BufferSlice)> in
+            if end == .readable { return .done(try receive(Request.self, version: version)) }
+            throw fail(Request.apiKey, end == .timedOut ? .wouldBlock : .connectionAborted)
+        }
+    }
+
+    /// Gives up the connection, whose request has no response.
+    private func fail(_ key: APIKey, _ errno: Errno) -> RequestRefusal {
+        hasFailed = true
+        if errno == .wouldBlock {
+            return .unanswered(
+                key, "The node has not answered in time; what was asked may take effect yet.",
+                hint: "Look whether it did, then try again.")
+        }
+        return .unanswered(
+            key, "The node has ended the request: \(errno).",
+            hint: "It may be stopping, or have as many connections as it allows. Try again later.")
+    }
+
+    private func receive<Request: RequestMessage>(
+        _ type: Request.Type, version: Int16
+    ) throws(RequestRefusal) -> (Request.Response, BufferSlice) {
         let frame: BufferSlice
         do throws(IOError) {
-            try send(request, version: version)
             frame = try receiveFrame()
         } catch {
-            hasFailed = true
-            if error.errno == .wouldBlock {
-                throw .unavailable(
-                    "The node has not answered in time; what was asked may take effect yet.",
-                    hint: "Look whether it did, then try again.")
-            }
-            throw .unavailable(
-                "The node has ended the request: \(error.errno).",
-                hint: "It may be stopping, or have as many connections as it allows. Try again later.")
+            throw fail(Request.apiKey, error.errno)
         }
         do throws(ProtocolError) {
             let header = try ResponseHeader(
@@ -58,16 +82,20 @@ final class NodeConnection {
             hint: "This is a mistake in dmq; please report it.")
     }
 
-    private func send<Request: RequestMessage>(_ request: Request, version: Int16) throws(IOError) {
+    private func send<Request: RequestMessage>(_ request: Request, version: Int16) throws(RequestRefusal) {
         writer.removeAll()
         do throws(ProtocolError) {
             try writer.writeRequest(
                 request, version: version, correlationID: nextCorrelationID, clientID: Self.clientID)
         } catch {
-            throw IOError(.send, socket.address, .invalidArgument)
+            throw fail(Request.apiKey, .invalidArgument)
         }
         nextCorrelationID += 1
-        try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
+        do throws(IOError) {
+            try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
+        } catch {
+            throw fail(Request.apiKey, error.errno)
+        }
     }
 
     private func receiveFrame() throws(IOError) -> BufferSlice {

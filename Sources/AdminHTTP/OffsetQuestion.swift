@@ -44,9 +44,10 @@ enum OffsetQuestion {
         _ partition: TopicPartition, _ timestamp: Int64, _ call: Call
     ) throws(RequestRefusal) -> Offset {
         let request = request([partition], timestamp, replicaID: consumerID)
-        let (response, _) = try call.askLeader(of: partition, request, version: 7) {
-            $0.topics.first?.partitions.first?.errorCode
-        }
+        let (response, _) = try LeaderQuestion(partition: partition, request: request, version: 7, call: call)
+        {
+            $0.topics.first?.partitions.first?.errorCode == .notLeaderOrFollower
+        }.ask().waitHere()
         let found = response.topics.first?.partitions.first
         try RequestRefusal.check(
             found?.errorCode ?? .unknownServerError,

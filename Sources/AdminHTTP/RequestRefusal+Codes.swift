@@ -68,6 +68,12 @@ extension RequestRefusal {
         }
     }
 
+    /// A request was sent, and its response has not come.
+    static func unanswered(_ key: APIKey, _ message: String, hint: String) -> RequestRefusal {
+        let refusal = unavailable(message, hint: hint)
+        return key == .produce ? refusal.afterAppend : refusal
+    }
+
     /// Throws unless the code says that it went well.
     static func check(_ code: ErrorCode, _ message: String? = nil, subject: String) throws(RequestRefusal) {
         if code != .none { throw RequestRefusal(code, message, subject: subject) }

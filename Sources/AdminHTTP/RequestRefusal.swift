@@ -6,8 +6,10 @@ struct RequestRefusal: Error, Sendable {
     /// A name for programs: `not_found`.
     let code: String
     let message: String
-    let hint: String
+    private(set) var hint: String
     var headers: [(name: String, value: String)] = []
+    /// The records of the request may be in the log in spite of the error.
+    private(set) var mayBeWritten = false
 
     init(_ status: Int, _ code: String, _ message: String, hint: String) {
         self.status = status
@@ -29,6 +31,16 @@ struct RequestRefusal: Error, Sendable {
         RequestRefusal(503, "unavailable", message, hint: hint)
     }
 
+    /// The same error for records that may have been appended before it.
+    var afterAppend: RequestRefusal {
+        var refusal = self
+        refusal.mayBeWritten = true
+        refusal.hint =
+            "The records may be written in spite of this error, and may appear later. Sending them again "
+            + "can store them twice."
+        return refusal
+    }
+
     static let foreign = RequestRefusal(
         403, "foreign", "A page of another address may not change anything here.",
         hint: "Send the request from a program, or from a page that this node serves.")
@@ -43,12 +55,20 @@ struct RequestRefusal: Error, Sendable {
     static func unauthorized(_ message: String) -> RequestRefusal {
         var refusal = RequestRefusal(
             401, "unauthorized", message,
-            hint: "Send a user with SCRAM credentials, as curl -u NAME does, or a bearer token.")
+            hint: "Send a user and its password, as curl -u NAME does, or a bearer token.")
         refusal.headers = [("WWW-Authenticate", "Basic realm=\"dmq\", charset=\"UTF-8\"")]
         return refusal
     }
 
     static let wrongLogin = unauthorized("User or password are wrong.")
+
+    static let needsToken: RequestRefusal = {
+        var refusal = RequestRefusal(
+            401, "unauthorized", "This listener accepts only tokens.",
+            hint: "Send the header Authorization: Bearer TOKEN, or use a listener with SCRAM or PLAIN.")
+        refusal.headers = [("WWW-Authenticate", "Bearer realm=\"dmq\"")]
+        return refusal
+    }()
 
     /// A token that is not accepted (RFC 6750, section 3).
     static func wrongToken(_ message: String) -> RequestRefusal {
@@ -75,6 +95,7 @@ struct RequestRefusal: Error, Sendable {
             json.field("error", code)
             json.field("message", message)
             json.field("hint", hint)
+            if mayBeWritten { json.field("mayBeWritten", true) }
         }
         var answer = HTTPAnswer(status: status, body: json.bytes)
         answer.headers = headers

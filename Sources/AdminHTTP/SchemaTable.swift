@@ -8,6 +8,10 @@ enum SchemaTable {
                     SchemaField("error", .text, "a name for programs"),
                     SchemaField("message", .text, "what was wrong, with the value"),
                     SchemaField("hint", .text, "what to do"),
+                    SchemaField(
+                        "mayBeWritten", .boolean, isOptional: true,
+                        "only for writeRecords: the records may be in the log, so a repetition can store "
+                            + "them twice; without it none of them is written"),
                 ])
             )
         ] + ClusterEndpoints.schemas + TopicEndpoints.schemas + RecordEndpoints.schemas + RecordJSON.schemas

@@ -9,7 +9,6 @@ struct dmq_http_settings {
     unsigned int connections;      // at most so many at a time
     unsigned int idle_seconds;     // a connection without a byte for so long ends
     size_t connection_memory;      // bytes for a request's head and the pieces of its body
-    size_t stack_size;             // bytes, of each connection's thread
     void *context;                 // handed to the callbacks
     MHD_AccessHandlerCallback requested;
     MHD_RequestCompletedCallback completed;
@@ -23,18 +22,17 @@ static inline size_t dmq_http_keep(void *context, struct MHD_Connection *connect
     return strlen(text);
 }
 
-// A daemon with a thread for each connection, which are handed to it by MHD_add_connection; NULL when there
+// A daemon with one thread for all connections, which are handed to it by MHD_add_connection; NULL when there
 // is no memory or no thread for it.
 static inline struct MHD_Daemon *dmq_http_start(const struct dmq_http_settings *settings) {
     return MHD_start_daemon(
-        MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC,
+        MHD_USE_POLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC,
         0, NULL, NULL, settings->requested, settings->context,
         MHD_OPTION_CONNECTION_LIMIT, settings->connections,
         MHD_OPTION_CONNECTION_TIMEOUT, settings->idle_seconds,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, settings->connection_memory,
         MHD_OPTION_STRICT_FOR_CLIENT, 1,
         MHD_OPTION_UNESCAPE_CALLBACK, dmq_http_keep, NULL,
-        MHD_OPTION_THREAD_STACK_SIZE, settings->stack_size,
         MHD_OPTION_NOTIFY_COMPLETED, settings->completed, settings->context,
         MHD_OPTION_NOTIFY_CONNECTION, settings->connected, settings->context,
         MHD_OPTION_END);

@@ -27,6 +27,34 @@ struct RESTTests {
         #expect(broker.stop() == 0)
     }
 
+    @Test("HTTP has the mechanisms of its listener, and /metrics needs Describe on the cluster")
+    func mechanisms() throws {
+        let modules = "org.apache.kafka.common.security"
+        let broker = try RESTBroker([
+            "listeners=LOCAL://127.0.0.1:0,A://127.0.0.1:0,B://127.0.0.1:0,C://127.0.0.1:0",
+            "listener.security.protocol.map=LOCAL:PLAINTEXT,A:SASL_PLAINTEXT,"
+                + "B:SASL_PLAINTEXT,C:SASL_PLAINTEXT",
+            "listener.name.a.sasl.enabled.mechanisms=SCRAM-SHA-512",
+            "listener.name.b.sasl.enabled.mechanisms=PLAIN",
+            "listener.name.b.plain.sasl.jaas.config=\(modules).plain.PlainLoginModule required"
+                + " user_monitor=\"secret\";",
+            "listener.name.c.sasl.enabled.mechanisms=OAUTHBEARER",
+            "listener.name.c.oauthbearer.sasl.jaas.config=\(modules).oauthbearer.OAuthBearerLoginModule"
+                + " required unsecuredValidatorPrincipalClaimName=\"sub\";",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users=User:ANONYMOUS",
+        ])
+        try broker.check("mechanisms", ["--closed", broker.addresses.dropFirst().joined(separator: ",")])
+        #expect(broker.stop() == 0)
+    }
+
+    @Test("Waiting requests hold no thread, and delay no probe")
+    func longPolls() throws {
+        let broker = try RESTBroker(["dmq.lanes=2"])
+        try broker.check("long-polls", ["--pid", "\(broker.process.processIdentifier)"])
+        #expect(broker.stop() == 0)
+    }
+
     @Test("Both back ends hand over connections that speak HTTP", arguments: ["io_uring", "epoll"])
     func backEnds(_ name: String) throws {
         let broker = try RESTBroker(["dmq.io.back.end=\(name)"])

@@ -112,6 +112,11 @@ final class ClusterProcesses {
         process.waitUntilExit()
     }
 
+    /// Sends a signal to a node, such as SIGSTOP.
+    func signal(_ id: Int, _ number: Int32) {
+        if let process = processes[id] { kill(-process.processIdentifier, number) }
+    }
+
     deinit { for id in processes.keys { stop(id) } }
 
     /// Runs `dmq` against one of the nodes.

@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import SystemIO
 
 /// Sessions, leases and keys as JSON, and what can be said against requests about them.
 enum CoordinationJSON {
@@ -70,9 +71,23 @@ extension Call {
     func coordinate(
         _ operation: CoordinateOperation, _ subject: String, _ request: CoordinateRequest
     ) throws(RequestRefusal) -> CoordinateResponse {
+        try beginCoordinating(operation, subject, request).waitHere()
+    }
+
+    /// The same for a request that may wait for a lease or for a change.
+    func beginCoordinating(
+        _ operation: CoordinateOperation, _ subject: String, _ request: CoordinateRequest
+    ) throws(RequestRefusal) -> CallStep<CoordinateResponse> {
         var request = request
         request.operation = operation.rawValue
-        let response = try ask(request, version: 0)
+        return try begin(request, version: 0).map { answer throws(RequestRefusal) in
+            try Self.checked(answer.0, subject)
+        }
+    }
+
+    private static func checked(
+        _ response: CoordinateResponse, _ subject: String
+    ) throws(RequestRefusal) -> CoordinateResponse {
         let words = "\(subject): \(response.errorMessage ?? response.errorCode.message)"
         switch response.errorCode {
         case .none: return response

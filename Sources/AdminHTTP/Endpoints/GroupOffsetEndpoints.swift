@@ -36,6 +36,10 @@ enum GroupOffsetEndpoints {
             .object([
                 SchemaField("changes", .list(.named("PreviewedOffset"))),
                 SchemaField(
+                    "missingPartitions",
+                    .list(.object([SchemaField("topic", .text), SchemaField("partition", .count)])),
+                    "have no change, because they have no leader or it does not respond"),
+                SchemaField(
                     "obstacle", .orNull(.text), "why the change cannot be made now; null: it can be made"),
             ])
         ),
@@ -92,7 +96,16 @@ enum GroupOffsetEndpoints {
         let places = try places(committed, body, call)
         let changes = try changes(places, committed, target, value ?? 0, call)
         let obstacle = try obstacle(id, call)
+        let changed = Set(changes.map { $0.0.place })
         return HTTPAnswer.json { json in
+            json.array("missingPartitions") { json in
+                for place in places where !changed.contains(place) {
+                    json.object { json in
+                        json.field("topic", place.topic)
+                        json.field("partition", place.partition)
+                    }
+                }
+            }
             json.array("changes") { json in
                 for (change, start, end) in changes {
                     json.object { json in

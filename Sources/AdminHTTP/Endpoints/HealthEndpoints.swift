@@ -3,13 +3,14 @@ internal import Broker
 
 /// Whether the node is there, and whether it serves: for whoever restarts it or sends it traffic.
 enum HealthEndpoints {
+    static let livenessPath = "/health/live"
+    static let liveness = HTTPAnswer.json { $0.field("status", "UP") }
+
     static let all = [
         Endpoint(
-            "GET", "/health/live", "getLiveness", "Whether the process is there.",
+            "GET", livenessPath, "getLiveness", "Whether the process is there.",
             answer: .json(.object([SchemaField("status", .choice(["UP"]))]))
-        ) { _ throws(RequestRefusal) in
-            HTTPAnswer.json { $0.field("status", "UP") }
-        },
+        ) { _ throws(RequestRefusal) in liveness },
         Endpoint(
             "GET", "/health/ready", "getReadiness",
             "Whether the node takes requests: its controller works, and its lanes answer.",

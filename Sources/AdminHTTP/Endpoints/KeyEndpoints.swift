@@ -17,17 +17,19 @@ enum KeyEndpoints {
             refusals: [409, 410, 429], run: put),
         Endpoint(
             "GET", path + "/{name}", "getKey", "A key, or the next change of it.",
+            waiting: get,
             parameters: [
                 name,
                 .query("known", .integer(0...Int64.max), "the version that is known; 0: there was no key"),
                 wait,
-            ], answer: .json(.named("Key")), refusals: [404], run: get),
+            ], answer: .json(.named("Key")), refusals: [404]),
         Endpoint(
             "DELETE", path + "/{name}", "deleteKey", "Deletes a key.",
             parameters: [name, .query("version", .integer(1...Int64.max), "that it must have")],
             answer: .json(.named("Key")), refusals: [404, 409, 429], run: delete),
         Endpoint(
             "GET", path, "listKeys", "All keys by name, or the next change of them.",
+            waiting: list,
             parameters: [
                 .query("prefix", .text, standard: "", "how the names begin"),
                 .query("start", .text, standard: "", "the name after which to begin"),
@@ -38,7 +40,7 @@ enum KeyEndpoints {
                     SchemaField("keys", .list(.named("Key"))),
                     SchemaField("isComplete", .boolean, "whether none come after these"),
                     SchemaField("state", .text, "another one whenever a key with this prefix changes"),
-                ])), run: list),
+                ]))),
     ]
 
     static let schemas: [(String, Schema)] = [
@@ -72,7 +74,7 @@ enum KeyEndpoints {
         return try answer(try call.coordinate(.deleteKey, "key \(name)", request), name)
     }
 
-    private static func get(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+    private static func get(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         let name = call.text("name")
         var request = CoordinateRequest(name: name)
         if let known = call.integerIfGiven("known") {
@@ -80,7 +82,8 @@ enum KeyEndpoints {
             request.knownCount = known == 0 ? 0 : 1
             request.maxWaitMilliseconds = Int32(call.integer("waitMs"))
         }
-        return try answer(try call.coordinate(.readKey, "key \(name)", request), name)
+        return try call.beginCoordinating(.readKey, "key \(name)", request)
+            .map { response throws(RequestRefusal) in try answer(response, name) }
     }
 
     private static func answer(
@@ -94,14 +97,18 @@ enum KeyEndpoints {
 
     // MARK: Several
 
-    private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+    private static func list(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         var request = CoordinateRequest(name: call.text("prefix"), startAfter: call.text("start"))
         if let known = call.textIfGiven("known") {
             (request.knownVersion, request.knownCount) = try state(known)
             request.maxWaitMilliseconds = Int32(call.integer("waitMs"))
         }
-        let response = try call.coordinate(.readKeys, "keys", request)
-        return HTTPAnswer.json { json in
+        return try call.beginCoordinating(.readKeys, "keys", request)
+            .map { response throws(RequestRefusal) in page(response) }
+    }
+
+    private static func page(_ response: CoordinateResponse) -> HTTPAnswer {
+        HTTPAnswer.json { json in
             json.array("keys") { json in
                 for key in response.keys { json.object { CoordinationJSON.write(key, &$0) } }
             }

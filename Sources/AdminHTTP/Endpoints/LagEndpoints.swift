@@ -105,7 +105,8 @@ enum LagEndpoints {
     /// The timestamp of the first record at or after an offset; nil if it cannot be read.
     private static func timestamp(_ place: TopicPartition, at offset: Int64, _ call: Call) -> Int64? {
         guard
-            let (answer, frame) = try? RecordEndpoints.fetch(place, from: Offset(offset), byteCount: 1, call),
+            let (answer, frame) = try? RecordEndpoints.fetch(place, from: Offset(offset), byteCount: 1, call)
+                .waitHere(),
             let read = try? FetchedBatches(
                 frame, answer, from: Offset(offset), limit: 1, subject: RecordEndpoints.subject(place))
         else { return nil }

@@ -10,9 +10,9 @@ enum LeaseEndpoints {
     static let all = [
         Endpoint(
             "POST", path + "/{name}", "acquireLease",
-            "Takes a lease, or waits for it. Who holds it already is told so.", parameters: [name],
-            body: .named("NewLease"), answer: .json(.named("Lease")), refusals: [409, 410, 429],
-            run: acquire),
+            "Takes a lease, or waits for it. Who holds it already is told so.", waiting: acquire,
+            parameters: [name],
+            body: .named("NewLease"), answer: .json(.named("Lease")), refusals: [409, 410, 429]),
         Endpoint(
             "DELETE", path + "/{name}", "releaseLease", "Gives a lease back.",
             parameters: [name, .query("sessionId", .text, "the session that holds it")],
@@ -45,14 +45,19 @@ enum LeaseEndpoints {
         )
     ]
 
-    private static func acquire(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+    private static func acquire(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         let name = call.text("name")
         let body = try BodyReader(call.body, fields: ["sessionId", "waitMs"])
         let session = try CoordinationJSON.session(try body.text("sessionId"))
         let wait = try body.integerIfGiven("waitMs", 0...30_000, .milliseconds) ?? 0
-        let response = try call.coordinate(
-            .acquireLease, "lease \(name)",
-            CoordinateRequest(sessionID: session, name: name, maxWaitMilliseconds: Int32(wait)))
+        let request = CoordinateRequest(sessionID: session, name: name, maxWaitMilliseconds: Int32(wait))
+        return try call.beginCoordinating(.acquireLease, "lease \(name)", request)
+            .map { response throws(RequestRefusal) in try acquired(response, name, by: session) }
+    }
+
+    private static func acquired(
+        _ response: CoordinateResponse, _ name: String, by session: UniqueID
+    ) throws(RequestRefusal) -> HTTPAnswer {
         guard let lease = response.leases.first, lease.sessionID == session else {
             let holder = response.leases.first?.sessionID.description ?? "another"
             throw RequestRefusal(

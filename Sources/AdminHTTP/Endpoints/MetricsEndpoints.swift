@@ -4,11 +4,14 @@ internal import Broker
 enum MetricsEndpoints {
     static let all = [
         Endpoint(
-            "GET", "/metrics", "getMetrics", "What the node counts, as Prometheus reads it.",
+            "GET", "/metrics", "getMetrics",
+            "What the node counts, as Prometheus reads it. Needs the permission Describe on the cluster.",
             answer: .text(type: "text/plain"), run: metrics)
     ]
 
     private static func metrics(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        // The page has the names and the traffic of all topics and groups.
+        try call.checkMayDescribeCluster()
         let node = try call.node()
         guard let metrics = NodeMetrics(of: node) else { throw .stopping }
         var page = MetricsPage()

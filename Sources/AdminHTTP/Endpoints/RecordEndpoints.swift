@@ -1,4 +1,5 @@
 internal import Base
+internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
@@ -14,10 +15,12 @@ enum RecordEndpoints {
     static let all = [
         Endpoint(
             "POST", path, "writeRecords", "Appends one record or several, all or none of them.",
-            parameters: place, body: .oneOf([.named("NewRecord"), .named("NewRecords")]), status: 201,
-            answer: .json(.named("WrittenRecords")), refusals: [404, 413, 429], run: write),
+            waiting: write, parameters: place, body: .oneOf([.named("NewRecord"), .named("NewRecords")]),
+            status: 201,
+            answer: .json(.named("WrittenRecords")), refusals: [404, 413, 429]),
         Endpoint(
             "GET", path, "readRecords", "Reads records, without those of aborted transactions.",
+            waiting: read,
             parameters: place + [
                 .query(
                     "offset", .integer(0...Int64.max), "where to begin; else at the first record there is"),
@@ -34,7 +37,7 @@ enum RecordEndpoints {
                 .query(
                     "encoding", .choice(["auto", "base64"]), standard: "auto",
                     "auto: as text what is UTF-8; base64: everything in base64"),
-            ], answer: .json(.named("ReadRecords")), refusals: [404], run: read),
+            ], answer: .json(.named("ReadRecords")), refusals: [404]),
     ]
 
     static let schemas: [(String, Schema)] = [
@@ -63,7 +66,7 @@ enum RecordEndpoints {
 
     // MARK: Writing
 
-    private static func write(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+    private static func write(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         let (topic, partition) = (call.text("topic"), Int32(call.integer("partition")))
         let records = try RecordJSON.records(call.body, now: call.timestamp)
         var builder = RecordBatchBuilder()
@@ -87,40 +90,58 @@ enum RecordEndpoints {
                         ProduceRequest.PartitionProduceData(index: partition, records: .inline(batch))
                     ])
             ])
-        let subject = "partition \(partition) of topic \(topic)"
-        let (response, _) = try call.askLeader(
-            of: TopicPartition(topic: topic, partition: partition), request, version: 9
-        ) { $0.responses.first?.partitionResponses.first?.errorCode }
+        let place = TopicPartition(topic: topic, partition: partition)
+        // The batch has no producer ID, so a leader could not recognize a repetition.
+        let question = LeaderQuestion(partition: place, request: request, version: 9, call: call) {
+            $0.responses.first?.partitionResponses.first?.isRefusedBeforeAppend ?? false
+        }
+        return try question.ask().map { answer throws(RequestRefusal) in
+            let first = try firstOffset(answer.0, subject: subject(place)).rawValue
+            return HTTPAnswer.json(201) { json in
+                json.field("topic", topic)
+                json.field("partition", partition)
+                json.field("offset", first)
+                json.field("lastOffset", first + Int64(records.count) - 1)
+                json.field("count", records.count)
+            }
+        }
+    }
+
+    /// - Throws: the error of the append. Those of the broker count as "may be written", unless they are
+    ///   known to come before it.
+    static func firstOffset(_ response: ProduceResponse, subject: String) throws(RequestRefusal) -> Offset {
         guard let result = response.responses.first?.partitionResponses.first else {
-            throw RequestRefusal(.unknownServerError, nil, subject: subject)
+            throw RequestRefusal(.unknownServerError, nil, subject: subject).afterAppend
         }
+        if result.errorCode == .none { return result.baseOffset }
         let message = result.errorMessage ?? result.recordErrors.first?.batchIndexErrorMessage
-        try RequestRefusal.check(result.errorCode, message, subject: subject)
-        let first = result.baseOffset.rawValue
-        return HTTPAnswer.json(201) { json in
-            json.field("topic", topic)
-            json.field("partition", partition)
-            json.field("offset", first)
-            json.field("lastOffset", first + Int64(records.count) - 1)
-            json.field("count", records.count)
-        }
+        let refusal = RequestRefusal(result.errorCode, message, subject: subject)
+        let isBeforeAppend =
+            refusal.status < 500 || result.errorCode == .notEnoughReplicas || result.isRefusedBeforeAppend
+        throw isBeforeAppend ? refusal : refusal.afterAppend
     }
 
     // MARK: Reading
 
-    private static func read(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let (topic, partition) = (call.text("topic"), Int32(call.integer("partition")))
-        let place = TopicPartition(topic: topic, partition: partition)
+    private static func read(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        let place = TopicPartition(topic: call.text("topic"), partition: Int32(call.integer("partition")))
         let begin = try begin(place, call)
-        let (found, frame) = try fetch(
+        return try fetch(
             place, from: begin, byteCount: Int32(call.integer("maxBytes")),
-            waitMilliseconds: min(Int32(call.integer("waitMs")), call.patience), call)
+            waitMilliseconds: min(Int32(call.integer("waitMs")), call.patience), call
+        ).map { fetched throws(RequestRefusal) in try page(fetched, of: place, from: begin, call) }
+    }
+
+    private static func page(
+        _ fetched: Fetched, of place: TopicPartition, from begin: Offset, _ call: Call
+    ) throws(RequestRefusal) -> HTTPAnswer {
+        let (found, frame) = fetched
         let read = try FetchedBatches(
             frame, found, from: begin, limit: Int(call.integer("limit")), subject: subject(place))
         let asBase64 = call.text("encoding") == "base64"
         return HTTPAnswer.json { json in
-            json.field("topic", topic)
-            json.field("partition", partition)
+            json.field("topic", place.topic)
+            json.field("partition", place.partition)
             json.field("logStartOffset", found.logStartOffset.rawValue)
             json.field("highWatermark", found.highWatermark.rawValue)
             json.field("nextOffset", read.nextOffset.rawValue)
@@ -136,12 +157,14 @@ enum RecordEndpoints {
         "partition \(place.partition) of topic \(place.topic)"
     }
 
+    /// What the leader says of a partition, and the bytes that it was read from.
+    typealias Fetched = (FetchResponse.PartitionData, BufferSlice)
+
     /// Reads batches of one partition from its leader.
-    /// - Returns: what the leader says of the partition, and the bytes that it was read from.
     static func fetch(
         _ place: TopicPartition, from begin: Offset, byteCount: Int32, waitMilliseconds: Int32 = 0,
         _ call: Call
-    ) throws(RequestRefusal) -> (FetchResponse.PartitionData, BufferSlice) {
+    ) throws(RequestRefusal) -> CallStep<Fetched> {
         let request = FetchRequest(
             maxWaitMilliseconds: waitMilliseconds, minBytes: 1, maxBytes: byteCount,
             isolationLevel: committed, sessionEpoch: -1,
@@ -154,15 +177,18 @@ enum RecordEndpoints {
                     ])
             ])
         // From version 11 on followers answer too, and may not have yet what the leader has acknowledged.
-        let (response, frame) = try call.askLeader(of: place, request, version: 10) {
-            $0.responses.first?.partitions.first?.errorCode
+        let question = LeaderQuestion(partition: place, request: request, version: 10, call: call) {
+            $0.responses.first?.partitions.first?.errorCode == .notLeaderOrFollower
         }
-        try RequestRefusal.check(response.errorCode, subject: subject(place))
-        guard let found = response.responses.first?.partitions.first else {
-            throw RequestRefusal(.unknownServerError, nil, subject: subject(place))
+        return try question.ask().map { answer throws(RequestRefusal) in
+            let (response, frame) = answer
+            try RequestRefusal.check(response.errorCode, subject: subject(place))
+            guard let found = response.responses.first?.partitions.first else {
+                throw RequestRefusal(.unknownServerError, nil, subject: subject(place))
+            }
+            try RequestRefusal.check(found.errorCode, subject: subject(place))
+            return (found, frame)
         }
-        try RequestRefusal.check(found.errorCode, subject: subject(place))
-        return (found, frame)
     }
 
     /// What of open and aborted transactions is seen: nothing.

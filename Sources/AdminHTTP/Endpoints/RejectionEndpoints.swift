@@ -1,6 +1,5 @@
 internal import Base
 internal import Broker
-internal import KafkaProtocol
 
 /// Requests, logins and connections that this node has refused.
 enum RejectionEndpoints {
@@ -38,12 +37,4 @@ enum RejectionEndpoints {
             ])
         )
     ]
-}
-
-extension Call {
-    /// Refuses callers that may not describe the cluster, by a request that needs this permission.
-    func checkMayDescribeCluster() throws(RequestRefusal) {
-        let response = try ask(DescribeLogDirsRequest(topics: []), version: 4)
-        try RequestRefusal.check(response.errorCode, subject: "the cluster")
-    }
 }

@@ -44,8 +44,11 @@ enum SearchEndpoints {
                 SchemaField("topic", .text),
                 SchemaField("records", .list(.named("FoundRecord"))),
                 SchemaField("readCount", .count, "records that were compared with the search"),
-                SchemaField("isAtEnd", .boolean, "whether all partitions were read to their ends"),
+                SchemaField("isAtEnd", .boolean, "whether those in partitions were read to their ends"),
                 SchemaField("partitions", .list(.named("SearchedPartition"))),
+                SchemaField(
+                    "missingPartitions", .list(.count),
+                    "were not searched, because they have no leader or it does not respond"),
             ])
         ),
         (
@@ -73,8 +76,9 @@ enum SearchEndpoints {
         var isDone: Bool
     }
 
-    /// Where a search in each partition begins. Partitions without a leader are left out.
-    private static func places(_ call: Call) throws(RequestRefusal) -> [Place] {
+    /// Where a search in each partition begins.
+    /// - Returns: in `missing` the partitions whose offsets no leader has told.
+    private static func places(_ call: Call) throws(RequestRefusal) -> (found: [Place], missing: [Int32]) {
         let topic = try TopicEndpoints.describe(call.text("topic"), call)
         let wanted = call.integerIfGiven("partition")
         let partitions = topic.partitions.map(\.partitionIndex)
@@ -97,12 +101,12 @@ enum SearchEndpoints {
         let (starts, ends) = (try ask(OffsetQuestion.earliest), try ask(OffsetQuestion.latest))
         let timed = try call.integerIfGiven("timestamp").map(ask)
         let share = call.integerIfGiven("last").map { max(Int($0) / partitions.count, 1) }
-        return partitions.compactMap { partition in
+        let places: [Place] = partitions.compactMap { partition in
             guard let start = starts[partition], let end = ends[partition] else { return nil }
             var next = given[partition.partition] ?? start
             if given[partition.partition] == nil, let timed {
+                guard let found = timed[partition] else { return nil }
                 // All records are older.
-                let found = timed[partition] ?? end
                 next = found.rawValue < 0 ? end : found
             }
             if let share { next = max(next, Offset(end.rawValue - Int64(share))) }
@@ -112,6 +116,8 @@ enum SearchEndpoints {
                 partition: partition, start: start, next: next, bound: bound, end: end,
                 isDone: next >= bound)
         }
+        let searched = Set(places.map(\.partition.partition))
+        return (places, partitions.map(\.partition).filter { !searched.contains($0) })
     }
 
     /// Reads `0:120,1:97`.
@@ -142,7 +148,8 @@ enum SearchEndpoints {
         let filter = RecordFilter(
             key: call.textIfGiven("key"), value: call.textIfGiven("value"),
             header: call.textIfGiven("header"), lastTimestamp: call.integerIfGiven("until"))
-        var places = try places(call)
+        let (known, missing) = try Self.places(call)
+        var places = known
         let limit = Int(call.integer("limit"))
         var found: [(partition: Int32, record: Record)] = []
         var (readCount, byteCount) = (0, 0)
@@ -157,7 +164,8 @@ enum SearchEndpoints {
             for index in places.indices where !places[index].isDone && found.count < limit {
                 let place = places[index]
                 let (answer, frame) = try RecordEndpoints.fetch(
-                    place.partition, from: place.next, byteCount: fetchByteCount, call)
+                    place.partition, from: place.next, byteCount: fetchByteCount, call
+                ).waitHere()
                 let read = try FetchedBatches(
                     frame, answer, from: place.next, limit: share,
                     subject: RecordEndpoints.subject(place.partition), filter: filter.matches)
@@ -171,11 +179,12 @@ enum SearchEndpoints {
                 if !hasTime() { break rounds }
             }
         }
-        return answer(found, places, readCount, call)
+        return answer(found, places, missing: missing, readCount, call)
     }
 
     private static func answer(
-        _ found: [(partition: Int32, record: Record)], _ places: [Place], _ readCount: Int, _ call: Call
+        _ found: [(partition: Int32, record: Record)], _ places: [Place], missing: [Int32], _ readCount: Int,
+        _ call: Call
     ) -> HTTPAnswer {
         let previewByteCount = Int(call.integer("previewBytes"))
         return HTTPAnswer.json { json in
@@ -190,6 +199,7 @@ enum SearchEndpoints {
             }
             json.field("readCount", readCount)
             json.field("isAtEnd", places.allSatisfy(\.isDone))
+            json.array("missingPartitions") { json in for number in missing { json.value(number) } }
             json.array("partitions") { json in
                 for place in places {
                     json.object { json in

@@ -1,3 +1,4 @@
+internal import ClusterMetadata
 public import Security
 internal import Settings
 public import SystemIO
@@ -38,13 +39,25 @@ extension BrokerNode {
         needsLogin(listener: name) || configuration.security.tls.listeners[name] != nil
     }
 
-    /// The mechanism for which a user has a credential; for an unknown one that of the others. Not from a
+    /// Whether HTTP clients of a listener can log in with a password, and not only with a token.
+    public func takesPasswords(listener name: String) -> Bool {
+        configuration.security.listeners[name]?.takesPasswords ?? true
+    }
+
+    /// The mechanism of a listener that checks the password of an HTTP user; nil if it has none. Not from a
     /// lane.
-    public func scramMechanism(of user: String) -> ScramMechanism {
+    public func passwordMechanism(of user: String, listener name: String) -> SaslMechanism? {
         let users = authentication.users
+        let listener = SaslListener.withinProcess(of: configuration.security.listeners[name], nil)
         return BlockingCall.wait { done in
-            let isSent = lanes.first.perform { done(users.mechanism(of: user, $0.core)) }
-            if !isSent { done(.sha256) }
+            let isSent = lanes.first.perform { lane in
+                let credentials = users.credentials(lane.core).scramCredentials(of: user)
+                done(
+                    listener.passwordMechanism(
+                        of: user, scram: users.mechanism(of: user, lane.core),
+                        hasCredential: !credentials.isEmpty))
+            }
+            if !isSent { done(.scram(.sha256)) }
         }
     }
 

@@ -23,21 +23,20 @@ public enum LeaderAnswer<Response: Sendable>: Sendable {
 }
 
 extension BrokerNode {
-    /// Sends a request to the other broker that leads a partition, and waits for its response. Not from a
-    /// lane.
+    /// Sends a request once to the other broker that leads a partition.
+    /// - Parameter done: called once, on any thread; it must not wait.
     public func askLeader<Request: RequestMessage>(
-        of partition: TopicPartition, _ request: Request, version: Int16, milliseconds: Int64
-    ) -> LeaderAnswer<Request.Response> {
-        BlockingCall.wait { done in
-            let isSent = lanes.first.perform { lane in
-                guard let peer = lane.core.peer(leading: partition) else { return done(.noOtherLeader) }
-                lane.core.peers.askWaiting(request, version: version, of: peer, milliseconds: milliseconds) {
-                    guard let answer = try? $0.get() else { return done(.silence(broker: peer.id)) }
-                    done(.response(answer.body, answer.frame))
-                }
+        of partition: TopicPartition, _ request: Request, version: Int16, milliseconds: Int64,
+        _ done: @escaping @Sendable (LeaderAnswer<Request.Response>) -> Void
+    ) {
+        let isSent = lanes.first.perform { lane in
+            guard let peer = lane.core.peer(leading: partition) else { return done(.noOtherLeader) }
+            lane.core.peers.askWaiting(request, version: version, of: peer, milliseconds: milliseconds) {
+                guard let answer = try? $0.get() else { return done(.silence(broker: peer.id)) }
+                done(.response(answer.body, answer.frame))
             }
-            if !isSent { done(.noOtherLeader) }
         }
+        if !isSent { done(.noOtherLeader) }
     }
 
     /// Sends the same request to all other brokers of the cluster, and waits for their answers. Not from a

@@ -62,7 +62,11 @@ final class ForwardingRoute {
     private func sendFirst() {
         transmit(waiting[0].0) { [self] answer in
             attemptsLeft -= 1
-            if answer.error == .notLeaderOrFollower && attemptsLeft > 0 {
+            // Records that may be in the log are repeated only if the leader can recognize them.
+            let batch = waiting[0].0.records
+            let header = try? RecordBatchHeader(parsing: batch.bytes)
+            let mayRepeat = answer.isBeforeAppend || header?.hasProducerID == true
+            if answer.error == .notLeaderOrFollower && mayRepeat && attemptsLeft > 0 {
                 core.lane.schedule(afterMilliseconds: Self.pauseMilliseconds) { [self] in sendFirst() }
                 return
             }
@@ -87,7 +91,9 @@ final class ForwardingRoute {
                 }
                 done(ProduceAnswer(forwarded: response))
             case .failure(.unreachable(let attempts)):
-                done(ProduceAnswer(.notLeaderOrFollower, attempts.joined(separator: "; ")))
+                var answer = ProduceAnswer(.notLeaderOrFollower, attempts.joined(separator: "; "))
+                answer.isBeforeAppend = true
+                done(answer)
             case .failure(let error):
                 // Whether the records were written is not known.
                 done(ProduceAnswer(.requestTimedOut, "\(error)"))
@@ -106,5 +112,6 @@ extension ProduceAnswer {
         logAppendTime = Timestamp(response.logAppendTimeMilliseconds)
         logStartOffset = response.logStartOffset
         isForwarded = true
+        isBeforeAppend = response.isRefusedBeforeAppend
     }
 }

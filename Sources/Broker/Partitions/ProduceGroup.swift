@@ -127,7 +127,9 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
 
     private func fail(_ index: Int, _ error: ReplicaError, _ records: BufferSlice?) {
         if owner.handover.isActive, case .notLeader = error, forward(records, index) { return }
-        parts[index].take(ProduceAnswer(error, in: records))
+        var answer = ProduceAnswer(error, in: records)
+        answer.isBeforeAppend = answer.error == .notLeaderOrFollower
+        parts[index].take(answer)
     }
 
     /// Consumers as old as the producer could not read it (KIP-110).

@@ -185,7 +185,13 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                     let leader =
                         answer.isForwarded
                         ? hints.leader(of: partition) : hints.leader(of: partition, after: answer.error)
-                    return answer.response(partition: index, leader: leader)
+                    var response = answer.response(partition: index, leader: leader)
+                    if answer.isBeforeAppend,
+                        context.connection.isWithinProcess || context.caller.nodeID != nil
+                    {
+                        response.unknownTaggedFields = [NotAppendedField.make()]
+                    }
+                    return response
                 })
         }
         if let firstFailure { log(firstFailure.name, firstFailure.answer) }

@@ -55,6 +55,8 @@ struct ProduceAnswer: Sendable {
     private var explanation: Explanation?
     /// Whether another broker has answered, which leads the partition now.
     var isForwarded = false
+    /// With NOT_LEADER_OR_FOLLOWER: no log has the records, see `NotAppendedField`.
+    var isBeforeAppend = false
 
     /// What is said of an append that was refused.
     private final class Explanation: Sendable {

@@ -61,7 +61,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         let sasl = core.configuration.security.listeners[listener]
         if connection.isWithinProcess {
             let tokens = core.configuration.security.tokens[listener]
-            return ConnectionAuthentication(.withinProcess(tokens), isOptional: sasl == nil)
+            return ConnectionAuthentication(.withinProcess(of: sasl, tokens), isOptional: sasl == nil)
         }
         return sasl.map { ConnectionAuthentication($0) }
     }

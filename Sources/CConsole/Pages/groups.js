@@ -185,6 +185,9 @@ function confirmOffsets(name, wanted) {
                 content: [
                     h('p', `Changes ${plural(changes.length, 'partition')}. The group reads `
                         + `${plural(sum('repeatedCount'), 'record')} again and skips ${count(sum('skippedCount'))}.`),
+                    found.missingPartitions.length > 0 && h('ul.notes', note('warning',
+                        ['Without a leader, and left as they are: ', data(found.missingPartitions
+                            .map((place) => `${place.topic} / ${place.partition}`).join(', '))])),
                     table([
                         { name: 'Partition', cell: (change) => data(`${change.topic} / ${change.partition}`) },
                         { name: 'From', isNumber: true, cell: (change) => count(change.from) },

@@ -29,7 +29,7 @@ export function recordsTab(view, content, topic) {
     const wanted = given.offset && `${given.partition}:${given.offset}`;
     const state = {
         records: [], opened: new Map(), isTailing: false, isBusy: false, isAtEnd: false, readCount: 0, more: null,
-        rate: null, run: 0,
+        rate: null, run: 0, missing: new Set(),
     };
 
     // MARK: Controls
@@ -51,14 +51,14 @@ export function recordsTab(view, content, topic) {
     const write = h('button.end', { type: 'button', disabled: true, onclick: async () => {
         if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
     } }, 'Write a record');
-    const [summary, list] = [h('div.bar'), h('div')];
+    const [summary, gaps, list] = [h('div.bar'), h('div'), h('div')];
     content.append(
         h('form.bar', { role: 'search', onsubmit: (event) => { event.preventDefault(); search(); } },
             field('Key contains', inputs.key, { isWide: true }),
             field('Value contains', inputs.value, { isWide: true }),
             field('Header', inputs.header, { isWide: true }), field('Partition', partition), field('Order', begin),
             offsetPlace, momentPlace, h('button.primary', 'Search'), tail),
-        h('div.bar', field('Show values as', kind), schemaPlace, write), summary, list);
+        h('div.bar', field('Show values as', kind), schemaPlace, write), summary, gaps, list);
     schemaPlace.className = 'wide';
 
     const showControls = () => {
@@ -87,6 +87,9 @@ export function recordsTab(view, content, topic) {
             + query({ partition: partition.value, ...filters(), limit: pageSize, ...parameters }));
         // The records of a search that was stopped or replaced meanwhile must not reach the list.
         if (run !== state.run) throw new DOMException('The search has ended.', 'AbortError');
+        // A search has gaps from then on; the live tail shows the present state.
+        if (state.isTailing) state.missing.clear();
+        for (const number of answer.missingPartitions) state.missing.add(number);
         return answer;
     };
     const places = (entries) => entries.map(([number, place]) => `${number}:${place}`).join(',');
@@ -116,7 +119,7 @@ export function recordsTab(view, content, topic) {
 
     function search() {
         if (state.isTailing) toggleTail(false);
-        Object.assign(state, { records: [], isAtEnd: false, readCount: 0, rate: null });
+        Object.assign(state, { records: [], isAtEnd: false, readCount: 0, rate: null, missing: new Set() });
         state.opened.clear();
         state.more = begin.value === 'latest' ? backward() : forward();
         return fill();
@@ -222,9 +225,14 @@ export function recordsTab(view, content, topic) {
             state.isBusy && stop,
             !state.isBusy && !state.isTailing && state.more && !state.isAtEnd
                 && h('button', { type: 'button', onclick: fill }, hasFilter() ? 'Continue the search' : 'Show more'));
+        const missing = [...state.missing].sort((one, other) => one - other);
+        show(gaps, missing.length > 0 && h('ul.notes', note('warning',
+            `${missing.length === 1 ? 'Partition' : 'Partitions'} ${missing.join(', ')} could not be read: `
+                + 'there is no leader, or it does not respond.',
+            'Records may be missing from this list. Search again when the brokers are back.')));
         if (records.length === 0) {
             return show(list, h('div.sheet', h('p.empty', state.isBusy ? 'Reading …' : state.isTailing
-                ? 'Waiting for new records.' : hasFilter()
+                ? 'Waiting for new records.' : missing.length > 0 ? 'Nothing found in the other partitions.' : hasFilter()
                     ? 'No record matches. Text is compared exactly, with upper and lower case.'
                     : 'There are no records here.')));
         }

@@ -5,9 +5,10 @@ extension BrokerSettings {
         meaning:
             "whether the listeners serve HTTP beside Kafka's protocol; without it HTTP is answered with 404")
     public static let httpConnections = BrokerSetting<Int>(
-        "dmq.http.max.connections", default: 64, .integers(1...10_000),
+        "dmq.http.max.connections", default: 256, .integers(1...10_000),
         meaning:
-            "how many HTTP connections there are at most, each with a thread; more are answered with 503")
+            "how many HTTP connections there are at most; further ones are answered with 503, except for"
+            + " `/health` and `/metrics`")
     public static let httpRequestBytes = BrokerSetting<Int>(
         "dmq.http.request.max.bytes", default: 1 << 20, .integers(1024...(64 << 20)), .bytes,
         meaning: "how long the body of an HTTP request may be; longer ones are answered with 413")

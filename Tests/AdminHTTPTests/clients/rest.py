@@ -745,7 +745,7 @@ def lag(client):
         ):
             preview = client.post(path + "/preview", target, 200)
             expect(preview, {"changes": [{**expected, "to": to, "repeatedCount": repeated, "skippedCount": skipped}],
-                             "obstacle": None})
+                             "missingPartitions": [], "obstacle": None})
         change = [{**expected, "to": 5}]
         expect(client.post(path, {"changes": change}, 200), {"changes": change})
         expect(client.post(path, {"changes": change}, 409)["error"], "offset_changed")
@@ -1024,21 +1024,88 @@ def bounds(client):
     answer = client.raw(path + b"Content-Length: 99999999999999999999999\r\n\r\n", finish=False)
     assert answer == b"" or b" 413 " in answer or b" 400 " in answer, answer
     # As many connections as are allowed, this one among them.
+    request = b"GET /api/v1/metadata/topics HTTP/1.1\r\nHost: x\r\n\r\n"
     others = []
     while len(others) < 3:
         other = socket.create_connection(client.address, PATIENCE_SECONDS)
-        other.sendall(b"GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n")
+        other.sendall(request)
         # The ones before may be counted a moment longer than they are seen here.
         if b"200 OK" in other.recv(4096):
             others.append(other)
         else:
             other.close()
-    assert b" 503 " in client.raw(b"GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n")
+    assert b" 503 " in client.raw(request)
+    # Probes and scrapes are served beyond the limit, also beside more unfinished requests than the reserve holds.
+    unfinished = []
+    for _ in range(300):
+        unfinished.append(socket.create_connection(client.address, PATIENCE_SECONDS))
+        unfinished[-1].sendall(b"GET /health/live HTTP/1.1\r\nX-")
+    for probe in (b"/health/live", b"/health/ready", b"/metrics"):
+        answer = client.raw(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % probe, finish=False)
+        assert answer.startswith(b"HTTP/1.1 200 "), answer
+    for other in unfinished:
+        other.close()
     # One that goes makes room for another. Those who come early are sent away.
     others.pop().close()
-    while b" 503 " in (answer := client.raw(b"GET /health/live HTTP/1.0\r\n\r\n")):
+    while b" 503 " in (answer := client.raw(request)):
         pass
     assert b" 200 " in answer, answer
+
+
+@check
+def long_polls(client):
+    """Requests that wait for records, keys and leases hold no thread, and delay no other request."""
+    client.post(TOPICS, {"topicName": "w"})
+    base = "/api/v1/coordination"
+    holder, waiter = (client.post(f"{base}/sessions", {"timeoutMs": 60000})["sessionId"] for _ in range(2))
+    client.post(f"{base}/leases/l", {"sessionId": holder}, 200)
+    kinds = [("GET", records_of("w") + "?offset=0&waitMs=30000", None),
+             ("GET", f"{base}/keys/k?known=0&waitMs=30000", None),
+             ("POST", f"{base}/leases/l", json.dumps({"sessionId": waiter, "waitMs": 30000}))]
+    waiting = []
+    # Of each kind more than a pool has threads.
+    for method, path, body in kinds * 70:
+        waiting.append(http.client.HTTPConnection(*client.address, timeout=PATIENCE_SECONDS))
+        waiting[-1].request(method, path, body)
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while samples(client)["dmq_http_requests_in_progress"] <= len(waiting):
+        assert time.monotonic() < deadline
+    assert len(os.listdir(f"/proc/{client.pid}/task")) < len(waiting) / 2
+    expect(client.get("/health/ready"), {"status": "READY"})
+    client.post(records_of("w"), {"value": "at last"})
+    client.call("PUT", f"{base}/keys/k", {"value": "at last"}, 200)
+    client.call("DELETE", f"{base}/leases/l?sessionId={holder}", expected=200)
+    for connection in waiting:
+        response = connection.getresponse()
+        body = response.read()
+        assert response.status == 200 and (b"at last" in body or waiter.encode() in body), body
+    # A client that has shut down its sending side still gets the response.
+    assert b" 200 " in client.raw(b"GET %s?offset=1&waitMs=50 HTTP/1.0\r\n\r\n" % records_of("w").encode())
+
+
+@check
+def mechanisms(client):
+    """The listeners have SCRAM-SHA-512, PLAIN and OAUTHBEARER, in this order; only monitor may describe the cluster."""
+    admin = confluent_kafka.admin
+    users = admin.AdminClient({"bootstrap.servers": "%s:%d" % client.address})
+    for name, mechanism in (("short", "SCRAM_SHA_256"), ("both", "SCRAM_SHA_256"), ("both", "SCRAM_SHA_512")):
+        credential = admin.ScramCredentialInfo(admin.ScramMechanism[mechanism], 4096)
+        change = admin.UserScramCredentialUpsertion(name, credential, b"secret")
+        for done in users.alter_user_scram_credentials([change]).values():
+            done.result(PATIENCE_SECONDS)
+    entry = admin.AclBinding(
+        admin.ResourceType.BROKER, "kafka-cluster", admin.ResourcePatternType.LITERAL, "User:monitor", "*",
+        admin.AclOperation.DESCRIBE, admin.AclPermissionType.ALLOW)
+    for done in users.create_acls([entry]).values():
+        done.result(PATIENCE_SECONDS)
+    scram, plain, bearer = (http.client.HTTPConnection(one, timeout=PATIENCE_SECONDS) for one in client.closed.split(","))
+    for connection, accepted in ((scram, "both"), (plain, "monitor"), (bearer, None)):
+        for name in ("short", "both", "monitor"):
+            ask(connection, TOPICS, 200 if name == accepted else 401, f"{name}:secret")
+    ask(plain, TOPICS, 401, "monitor:wrong")
+    assert ask(bearer, TOPICS, 401).headers["WWW-Authenticate"].startswith("Bearer ")
+    ask(plain, "/metrics", 200, "monitor:secret")
+    ask(scram, "/metrics", 403, "both:secret")
 
 
 @check
@@ -1082,7 +1149,7 @@ def forbidden(client):
     client.call("PUT", "/api/v1/coordination/keys/k", {"value": "x"}, 403)
     expect(client.get("/api/v1/storage/usage")["topics"], [])
     expect(client.get("/api/v1/lag")["groups"], [])
-    for path in ("/api/v1/overview", "/api/v1/rejections", "/api/v1/storage/usage/a", "/api/v1/storage/topics/a/records",
+    for path in ("/metrics", "/api/v1/overview", "/api/v1/rejections", "/api/v1/storage/usage/a", "/api/v1/storage/topics/a/records",
                  "/api/v1/lag/g", f"{TOPICS}/a/settings", "/api/v1/metadata/brokers/1/settings"):
         client.get(path, 403)
     client.post(f"{TOPICS}/a/settings", {"retention.ms": 1}, 403)
