@@ -14,7 +14,7 @@ struct CallWait: Sendable {
 
     init(for source: (any Pollable)?, atMostMilliseconds milliseconds: Int64) {
         self.source = source
-        nanoseconds = UInt64(UInt32(clamping: milliseconds)) * 1_000_000
+        nanoseconds = .nanoseconds(milliseconds: UInt32(clamping: milliseconds))
     }
 }
 

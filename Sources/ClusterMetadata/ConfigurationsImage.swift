@@ -64,8 +64,8 @@ public struct ConfigurationsImage: Equatable, Sendable {
         return resource
     }
 
-    /// Earlier releases accepted the Kelvin sign for the K in a topic's name and stored it. No other character
-    /// is equivalent to one that such a name may have.
+    /// Earlier releases accepted the Kelvin sign for the K in a topic's name and stored it. No other
+    /// character is equivalent to one that such a name may have.
     private static func topicName(_ stored: String) -> String {
         String(String.UnicodeScalarView(stored.unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }))
     }

@@ -37,6 +37,7 @@ public struct NameDictionary<Value>: Collection, ExpressibleByDictionaryLiteral 
     @inlinable public var count: Int { storage.count }
     @inlinable public var isEmpty: Bool { storage.isEmpty }
 
+    /// The position after another.
     @inlinable
     public func index(after index: Index) -> Index { storage.index(after: index) }
 
@@ -65,28 +66,34 @@ public struct NameDictionary<Value>: Collection, ExpressibleByDictionaryLiteral 
         _modify { yield &storage[ExactName(name), default: value()] }
     }
 
+    /// Stores a value, and returns the one that the name had before.
     @inlinable @discardableResult
     public mutating func updateValue(_ value: Value, forKey name: String) -> Value? {
         storage.updateValue(value, forKey: ExactName(name))
     }
 
+    /// Removes a name, and returns its value.
     @inlinable @discardableResult
     public mutating func removeValue(forKey name: String) -> Value? {
         storage.removeValue(forKey: ExactName(name))
     }
 
+    /// Removes all names.
     public mutating func removeAll() { storage.removeAll() }
 
+    /// The entries of both dictionaries, with one value chosen for each name that both have.
     public func merging(
         _ other: NameDictionary, uniquingKeysWith combine: (Value, Value) -> Value
     ) -> NameDictionary {
         NameDictionary(exact: storage.merging(other.storage, uniquingKeysWith: combine))
     }
 
+    /// The same names with transformed values.
     public func mapValues<Other>(_ transform: (Value) throws -> Other) rethrows -> NameDictionary<Other> {
         NameDictionary<Other>(exact: try storage.mapValues(transform))
     }
 
+    /// The entries that satisfy a condition.
     public func filter(_ isIncluded: (Element) throws -> Bool) rethrows -> NameDictionary {
         NameDictionary(exact: try storage.filter { try isIncluded(($0.key.text, $0.value)) })
     }

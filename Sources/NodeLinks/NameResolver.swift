@@ -19,8 +19,8 @@ public final class NameResolver: Sendable {
         var waiting: [@Sendable (Outcome) -> Void] = []
     }
 
-    /// How long a caller waits for the name server before it gets the last addresses. Well below the time-outs
-    /// of the quorum.
+    /// How long a caller waits for the name server before it gets the last addresses. Well below the
+    /// time-outs of the quorum.
     static let staleAnswerMilliseconds: Int64 = 200
     /// Maximum of callers that wait for one name. Each connection attempt adds one until the look-up ends.
     private static let waitingLimit = 4_096
@@ -86,8 +86,8 @@ public final class NameResolver: Sendable {
         for done in waiting { done(outcome) }
     }
 
-    /// Runs `work` on the thread for logins with a mechanism, so that a slow token issuer delays no login with
-    /// a password. Then calls `completion` on the lane; with nil if the thread is not available.
+    /// Runs `work` on the thread for logins with a mechanism, so that a slow token issuer delays no login
+    /// with a password. Then calls `completion` on the lane; with nil if the thread is not available.
     func perform<Value: Sendable>(
         for mechanism: SaslMechanism, _ work: @escaping @Sendable () -> Value, _ lane: Lane,
         _ completion: @escaping (Value?) -> Void

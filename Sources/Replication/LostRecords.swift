@@ -37,18 +37,22 @@ extension ReplicaContext {
             LogField("logEndOffset", end),
         ]
         let isDoubtful = replica.hasStaleHighWatermark && isElectedUnchecked(replica.assignment.leader)
-        let lost = (isDoubtful ? end : highWatermark).rawValue - max(log.logEndOffset, start).rawValue
+        // A leader whose compacted log has no batch of an epoch left names an earlier epoch, and the replica
+        // cuts off more than the leader lacks.
+        let isCompacted = log.configuration.cleanupPolicy.contains(.compact)
+        let kept = max(log.logEndOffset, start, isCompacted ? diverging.endOffset : start)
+        let lost = (isDoubtful ? end : highWatermark) - kept
         guard lost > 0 else { return logger.log(.info, "uncommitted records cut off", fields) }
         lostRecords.add(lost, in: log.directory.path, now: now)
         logger.log(
             .error,
-            highWatermark > max(log.logEndOffset, start)
+            highWatermark > kept
                 ? "committed records lost" : "possibly committed records lost",
             fields + [LogField("count", lost)])
     }
 
-    /// Whether the leader has started even later than this broker, and leads without a comparison of logs: all
-    /// replicas were down, and nothing shows that its disk has kept what it had acknowledged.
+    /// Whether the leader has started even later than this broker, and leads without a comparison of logs:
+    /// all replicas were down, and nothing shows that its disk has kept what it had acknowledged.
     private func isElectedUnchecked(_ leader: Int32) -> Bool {
         guard !tracksEligibleLeaders, let own = brokerEpochs[nodeID], let other = brokerEpochs[leader] else {
             return false

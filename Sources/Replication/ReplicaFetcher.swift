@@ -354,7 +354,8 @@ final class ReplicaFetcher {
                 replica.fetchState.hasRefused = false
             case .diverging(let diverging) where diverging == .wholeLog:
                 context.logger.log(
-                    .warn, "log is copied again: compaction has removed tombstones that this replica lacks",
+                    .warn,
+                    "log is copied again: this replica may lack tombstones that compaction has removed",
                     [LogField("partition", replica.partition), LogField("logEndOffset", log.logEndOffset)])
                 try replica.startAnew(at: max(fetched.logStartOffset, .zero))
             case .diverging(let diverging):

@@ -41,6 +41,8 @@ struct EquivalentNameTests {
             let ends = files.filter { $0.hasSuffix(".checkpoint") }.compactMap { Int64($0.prefix(20)) }
             if ends.contains(where: { $0 >= end.rawValue }) { return }
             try NamedThing.key.write(client, "filler", number)
+            // Snapshots are written by a timer.
+            if number % 20 == 0 { node.advance(milliseconds: 1_000) }
         }
         Issue.record("no snapshot was written")
     }

@@ -49,6 +49,13 @@ private let executables = ["dmq", "dmq-dump-log", "dmq-bench", "dmq-schema"]
     inSources(file) && file.target != "SystemIO"
 }
 
+private let filesWithPackageMembers = [
+    // Their functions must not replace the standard library's in programs that use the client.
+    "SharedSort.swift", "ByteComparison.swift",
+    // Only the commands use these members, which would otherwise join the client's public interface for good.
+    "FetchedRecords.swift", "UncertainOutcomes.swift",
+]
+
 let bannedCalls: [BannedCall] = [
     BannedCall(["Date"], /\bDate\(\)/, "take the time from a TimeSource", in: outsideClocks),
     BannedCall(
@@ -83,8 +90,7 @@ let bannedCalls: [BannedCall] = [
     BannedCall(
         ["package"], /\bpackage +(?:func|var|let|struct|class|enum|protocol|init|final|static)\b/,
         "front doors are public: package members do not inline across modules",
-        // Its functions are inlinable, and must not replace those of programs that use the client.
-        in: { $0.name != "SharedSort.swift" }),
+        in: { !filesWithPackageMembers.contains($0.name) }),
     BannedCall(
         ["sleep"], /\b(?:Thread|Task)\.sleep\b|\busleep\(|\bnanosleep\(/,
         "wait for what happens, not for time to pass",

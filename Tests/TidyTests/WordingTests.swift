@@ -5,7 +5,7 @@ import Testing
 /// may have. The numbers only fall: a change that removes some of the words lowers the number too.
 let allowedVagueWords: [String: Int] = [
     "Package.swift": 4,
-    "Sources": 394,
+    "Sources": 390,
     "Tests": 119,
     "docs": 37,
 ]

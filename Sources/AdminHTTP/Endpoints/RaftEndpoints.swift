@@ -44,6 +44,7 @@ enum RaftEndpoints {
     static func quorum(_ call: Call) throws(RequestRefusal) -> Quorum {
         // While nobody leads, which is when people ask, the node says what it knows by itself.
         if let own = try call.node().controllerStatus(), own.leaderID < 0 {
+            try call.checkMayDescribeCluster()
             return Quorum(
                 leaderID: -1, leaderEpoch: LeaderEpoch(own.epoch), highWatermark: Offset(own.committedOffset),
                 currentVoters: own.voterIDs.map { .init(replicaID: $0, logEndOffset: Offset(-1)) })

@@ -216,7 +216,8 @@ enum GroupOffsetHandlers {
                 }
             }
             if response.errorCode == .none {
-                context.noteChange(.delete, .group, request.groupID)
+                let topics = response.topics.map(\.name).joined(separator: ",")
+                context.noteChange(.delete, .group, request.groupID, [LogField("offsetsOf", topics)])
                 response.topics += request.topics.filter { !allowed.contains($0.name) }.map { topic in
                     .init(
                         name: topic.name,

@@ -195,8 +195,8 @@ enum TopicHandlers {
     /// The answer for a topic that the caller may not delete; nil if it may. A topic that it may not even
     /// describe is not named, and might not exist.
     ///
-    /// The controller may already have a topic that this lane does not know. So it gets only topics whose names
-    /// have been checked, and this lane answers for all others.
+    /// The controller may already have a topic that this lane does not know. So it gets only topics whose
+    /// names have been checked, and this lane answers for all others.
     private static func denial(of topic: TopicReference, _ context: RequestContext) -> Deleted? {
         if context.allowsOnCluster(.delete, isNoted: false) { return nil }
         let topics = context.core.metadata.topics

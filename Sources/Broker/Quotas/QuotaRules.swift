@@ -46,7 +46,8 @@ struct QuotaRules: Sendable {
     /// | 7 | - | its own | all clients of that ID |
     /// | 8 | - | default | the same |
     ///
-    /// - Parameter formerUser: see `Caller.formerPrincipal`; its quotas come before those of the default user.
+    /// - Parameter formerUser: see `Caller.formerPrincipal`; its quotas come before those of the default
+    ///   user.
     func limit(
         _ kind: QuotaKind, user: String, formerUser: String? = nil, clientID: String
     ) -> (perSecond: Double, scope: QuotaScope)? {

@@ -44,7 +44,7 @@ extension BrokerSettings {
     public static let maximumConnections = BrokerSetting<Int>(
         "max.connections", default: Int(Int32.max), .atLeast(0), .none, .clusterWide,
         meaning:
-            "how many connections the node has at most; more are closed at once, except at the listeners of nodes"
+            "how many connections the node has at most; more are closed, except at listeners of nodes"
     )
     public static let maximumConnectionsPerAddress = BrokerSetting<Int>(
         "max.connections.per.ip", default: Int(Int32.max), .atLeast(0), .none, .clusterWide,

@@ -89,9 +89,16 @@ final class PartitionCopy {
     func append(_ records: FetchedRecords, now: UInt64) throws -> Int {
         var batches = try records.batches()[...]
         hasSeenGaps = hasSeenGaps || records.hasGaps(from: position)
-        if position < newStart && !skipKnown(&batches, isLast: records.nextPosition >= newStart) {
-            outcome = hasSeenGaps ? .compacted : .truncated
-            return 0
+        if position < newStart {
+            // Compaction removes batches, but never puts another one in their place.
+            guard skipKnown(&batches) else {
+                outcome = .truncated
+                return 0
+            }
+            if records.nextPosition >= newStart && expected != nil {
+                outcome = hasSeenGaps ? .compacted : .truncated
+                return 0
+            }
         }
         let since = firstResponseTime ?? now
         firstResponseTime = since
@@ -114,7 +121,7 @@ final class PartitionCopy {
 
     /// Removes the batches before the new ones.
     /// - Returns: whether they are what the earlier copy has.
-    private func skipKnown(_ batches: inout ArraySlice<FetchedBatch>, isLast: Bool) -> Bool {
+    private func skipKnown(_ batches: inout ArraySlice<FetchedBatch>) -> Bool {
         while let found = batches.first?.header, found.baseOffset < newStart {
             guard let known = expected.take(), found.lastOffset == known.lastOffset,
                 found.partitionLeaderEpoch == known.partitionLeaderEpoch,
@@ -122,7 +129,7 @@ final class PartitionCopy {
             else { return false }
             batches.removeFirst()
         }
-        return !isLast || expected == nil
+        return true
     }
 
     /// Whether compaction, or a log start offset within the batch, has changed its checksum.

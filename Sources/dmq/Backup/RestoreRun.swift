@@ -263,7 +263,21 @@ final class RestoreRun {
         }
         let changed = try await admin.describeSettings(of: .broker(nil))
             .filter { $0.source == "DYNAMIC_DEFAULT_BROKER_CONFIG" }.map(\.name)
-        let settings = content.brokerSettings.filter { !changed.contains($0.name) }
+        let minimum = "min.insync.replicas"
+        var settings = content.brokerSettings.filter { !changed.contains($0.name) }
+        // Clusters with eligible leader replicas always store it, so it may be just a default,
+        // and a lower value would weaken the topics that this cluster has already.
+        if let wanted = content.brokerSettings.first(where: { $0.name == minimum })?.value,
+            let broker = try await admin.describeCluster().brokers.first(where: { !$0.isFenced }),
+            let present = try await admin.describeSettings(of: .broker(broker.id))
+                .first(where: { $0.name == minimum })?.value,
+            present != wanted
+        {
+            if Int(wanted) ?? 0 < Int(present) ?? 0 { settings.removeAll { $0.name == minimum } }
+            if !settings.contains(where: { $0.name == minimum }) {
+                complain("\(minimum) of the cluster stays \(present); the backup has \(wanted)")
+            }
+        }
         if !settings.isEmpty {
             try await admin.alterSettings(of: .broker(nil), settings.map { ($0.name, .set($0.value)) })
         }

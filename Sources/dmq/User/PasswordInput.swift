@@ -13,7 +13,7 @@ enum PasswordInput {
     /// The password from the file, else typed twice, else from the standard input.
     static func read(_ command: ParsedCommand, for user: String) throws -> String {
         if let path = command.textIfGiven(option.name), path != "-" {
-            return try password(in: SmallFile.read(path), path)
+            return try firstLine(of: SequentialInput(path: path), path)
         }
         let input = SequentialInput.standard
         if !input.isTerminal { return try firstLine(of: input, "the standard input") }
@@ -47,7 +47,7 @@ enum PasswordInput {
     }
 
     /// The first line of a text with any byte order mark and line ends.
-    static func password(in bytes: [UInt8], _ name: String) throws -> String {
+    private static func password(in bytes: [UInt8], _ name: String) throws -> String {
         let line = TextEncoding.utf8(bytes).prefix { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }
         if line.count > maximumByteCount {
             throw CommandFailure("the password in \(name) is longer than \(maximumByteCount) bytes")

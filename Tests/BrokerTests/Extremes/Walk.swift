@@ -45,7 +45,8 @@ enum Walk: String, Codable {
             }
             let content = try Data(contentsOf: URL(fileURLWithPath: path))
             let lines = String(decoding: content, as: UTF8.self).split(separator: "\n")
-            if lines.last == "done" { return }
+            // The testing library writes a mark of its own behind the last line.
+            if lines.contains("done") { return }
             let place = try #require(lines.lastIndex { $0.hasPrefix(Self.stepMark) }, "\(lines)")
             let last = lines[(place + 1)...].suffix(3).joined(separator: "\n")
             Issue.record("the process ended in \(lines[place]):\n\(last)")

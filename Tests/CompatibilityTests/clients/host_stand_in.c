@@ -1,5 +1,5 @@
-// For LD_PRELOAD: makes the machine look like one with kernel TLS, and with an authority of the tests among the
-// system's. Used by host.py.
+// For LD_PRELOAD: makes the machine look like one with kernel TLS, and with an authority of the tests among
+// the system's. Used by host.py.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -21,7 +21,8 @@ int setsockopt(int descriptor, int level, int option, const void *value, socklen
     return next(descriptor, level, option, value, length);
 }
 
-// libcurl loads the system's directory of authorities with this function. It gets STAND_IN_AUTHORITIES instead.
+// libcurl loads the system's directory of authorities with this function. It gets STAND_IN_AUTHORITIES
+// instead.
 int X509_STORE_load_path(void *store, const char *path) {
     (void)path;
     int (*next)(void *, const char *) = dlsym(RTLD_NEXT, "X509_STORE_load_path");

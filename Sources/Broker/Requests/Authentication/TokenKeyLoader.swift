@@ -6,8 +6,8 @@ internal import Transport
 /// Loads the keys that tokens are checked with and derives those of delegation tokens, on other threads: an
 /// issuer may take seconds to answer, and must not delay the logins of another. Shared by all lanes.
 final class TokenKeyLoader: Sendable {
-    /// Logins that wait for the keys of one issuer; more are decided with the keys at hand. Each holds a token, which is at
-    /// most as large as a request before authentication.
+    /// Logins that wait for the keys of one issuer; more are decided with the keys at hand. Each holds a
+    /// token, which is at most as large as a request before authentication.
     private static let waitingLimit = 256
 
     /// A queue for each verifier, and one under nil for delegation tokens.
