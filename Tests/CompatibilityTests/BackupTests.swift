@@ -28,9 +28,8 @@ struct BackupTests {
         "a restored topic is what the cluster had at the last backup, and losses are reported", .serialized,
         arguments: [
             "compaction", "slow_compacted_copy", "trimming", "truncation", "recreation", "deleted_selection",
-            "private_files",
-            "read_only_folder", "changed_during_restore",
-            "refused_restore",
+            "private_files", "read_only_folder", "changed_during_restore", "refused_restore",
+            "compacted_truncation", "other_minimum",
         ])
     func changes(name: String) throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("dmq-backup-\(UUID())")

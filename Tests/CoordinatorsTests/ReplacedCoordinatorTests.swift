@@ -42,6 +42,9 @@ struct ReplacedCoordinatorTests {
         let before = node.transaction()
         let answers = ask(node, producer)
         node.commit()
+        // The others came after the first proof of leadership was appended, and share the next.
+        #expect(answers.map(\.code) == [.invalidProducerIDMapping, nil, nil, nil])
+        node.commit()
         #expect(
             answers.map(\.code) == [
                 .invalidProducerIDMapping, .producerFenced, .producerFenced, ErrorCode.none,

@@ -212,7 +212,7 @@ struct CleanerPartsTests {
         ) {
             $0.minimumCompactionLagMilliseconds = 10_000
         }
-        #expect(longPast.segmentCount == 0)
+        #expect(longPast.segmentCount == 1, "an age that is too large for its type is above every lag")
     }
 
     @Test("a record older than max.compaction.lag.ms makes a round due whatever the ratio")

@@ -209,6 +209,42 @@ def truncation(site):
     assert site.files() == ["0.1.log", "0.1.log"], site.files()
 
 
+def compacted_truncation(site):
+    """The source returns to an earlier state, and compaction leaves gaps behind the replaced batch."""
+    data = f"{site.folder}/source"
+    create_compacted(site, "accounts", 86_400_000)
+    site.write("accounts", "1", key="kept")
+    site.source.stop()
+    shutil.copytree(data, f"{data}-before")
+    site.source.start()
+    site.write("accounts", "2", key="lost")
+    site.back_up()
+    before = records(site.source, "accounts")
+    site.source.stop()
+    shutil.rmtree(data)
+    os.rename(f"{data}-before", data)
+    site.source.start()
+    site.write("accounts", "3", key="replacement")
+    site.write("accounts", "first", key="other")
+    first = records(site.source, "accounts")[-1]
+
+    def has_gap():
+        site.write("accounts", "later", key="other")
+        return first not in records(site.source, "accounts")
+
+    eventually("a record is compacted away", has_gap)
+    assert site.restored("accounts", path=earlier_file(site.back_up(status=1))) == before
+
+
+def other_minimum(site):
+    """The clusters differ in min.insync.replicas, which both have stored."""
+    create(site.source.bootstrap, "events")
+    site.dmq("config", "set", "--broker", "all", "min.insync.replicas=1")
+    site.on_target("config", "set", "--broker", "all", "min.insync.replicas=3")
+    site.back_up()
+    assert "min.insync.replicas of the cluster stays 3; the backup has 1" in site.on_target("restore", site.backup)
+
+
 def recreation(site):
     create(site.source.bootstrap, "events")
     site.write("events", "old")
