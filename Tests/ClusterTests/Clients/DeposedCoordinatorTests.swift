@@ -12,9 +12,7 @@ struct DeposedCoordinatorTests {
             guard simulation.history.lastCommit != nil, let index,
                 let leader = simulation.decision(about: index)?.leader
             else { return cutCoordinator(simulation) }
-            for server in simulation.servers where server.id != leader {
-                simulation.network.cuts.cutBothWays(leader, server.id)
-            }
+            simulation.planner.isolate(leader)
         }
     }
 
@@ -28,7 +26,7 @@ struct DeposedCoordinatorTests {
                 }
             }
             cutCoordinator(simulation)
-            return simulation.run(faultMilliseconds: 6000)
+            return simulation.run(faultMilliseconds: 4000)
         }
         for seed in 1...5 as ClosedRange<UInt64> {
             guard let found = try failure(seed: seed, requiresStable: false) else { continue }

@@ -124,12 +124,20 @@ final class FaultPlanner {
 
     // MARK: Network
 
+    /// Cuts a machine off from all others but the reader of stable offsets. A write of any other client would
+    /// never be committed there, and a deposed coordinator holds back all answers behind it.
+    func isolate(_ id: Int32) {
+        let clients = simulation.clients.filter { !($0 is StableOffsetReader) }.map(\.process.id)
+        for other in servers.map(\.id) + clients where other != id {
+            simulation.network.cuts.cutBothWays(id, other)
+        }
+    }
+
     private func cut(_ fault: ClusterFault, _ server: SimulatedServer) {
         let others = servers.map(\.id).filter { $0 != server.id }
         let clients = simulation.clients.map(\.process.id)
         switch fault {
-        case .isolate:
-            for other in others + clients { simulation.network.cuts.cutBothWays(server.id, other) }
+        case .isolate: isolate(server.id)
         case .bridge:
             // The server sees all others, which see only some of each other.
             let isLeft = others.map { _ in simulation.random.chance(1, in: 2) }
