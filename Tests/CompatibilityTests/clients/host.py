@@ -113,7 +113,7 @@ def silent_issuer(program, directory):
         return [
             *secured(issuer, broker)[2:], f"listeners=CLIENTS://{broker.bootstrap},OTHERS://{other}",
             "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,OTHERS:SASL_PLAINTEXT",
-            "listener.name.others.sasl.oauthbearer.jwks.endpoint.url=http://127.0.0.1:%d" % silent.getsockname()[1]]
+            f"listener.name.others.sasl.oauthbearer.jwks.endpoint.url=http://127.0.0.1:{silent.getsockname()[1]}"]
 
     broker = start(program, directory, settings)
     request, _ = silent.accept()

@@ -18,12 +18,11 @@ import sys
 import time
 
 import confluent_kafka
+from brokers import CALM_QUORUM
 from checks import confluent_admin_client
 from confluent_kafka import TopicPartition
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
-
-from brokers import CALM_QUORUM
 
 TOPIC, PARTITIONS, GROUP = "orders", range(3), "billing"
 USER, PASSWORD = "alice", "example-password"
