@@ -24,6 +24,13 @@ struct DeposedCoordinatorTests {
                 for case let reader as StableOffsetReader in simulation.clients {
                     reader.requiresStable = requiresStable
                 }
+                // The group stays away. The expiry of its sessions would be a write that never commits on
+                // the deposed coordinator, which then holds back all answers.
+                for member in simulation.clients where member is GroupMember {
+                    for server in simulation.servers {
+                        simulation.network.cuts.cutBothWays(member.process.id, server.id)
+                    }
+                }
             }
             cutCoordinator(simulation)
             return simulation.run(faultMilliseconds: 4000)

@@ -242,7 +242,8 @@ def other_minimum(site):
     site.dmq("config", "set", "--broker", "all", "min.insync.replicas=1")
     site.on_target("config", "set", "--broker", "all", "min.insync.replicas=3")
     site.back_up()
-    assert "min.insync.replicas of the cluster stays 3; the backup has 1" in site.on_target("restore", site.backup)
+    output = site.on_target("restore", site.backup, status=1)
+    assert "min.insync.replicas of the cluster stays 3; the backup has 1" in output, output
 
 
 def recreation(site):
