@@ -150,6 +150,8 @@ def check_deletion(cluster):
     say(f"records deleted on three replicas after {1000 * (time.monotonic() - began):.0f} ms")
     process = cluster.brokers[2].process
     process.send_signal(signal.SIGSTOP)
+    # On a busy machine its threads go on fetching for a moment.
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
     try:
         # librdkafka might ask the paused broker for the leader, and wait until that broker is fenced.
         body = struct.pack(">i", 1) + frames.text_field(TOPIC) + struct.pack(">iiqi", 1, 0, 600, 500)
