@@ -44,6 +44,7 @@ struct ReplacedCoordinatorTests {
         node.commit()
         // The others came after the first proof of leadership was appended, and share the next.
         #expect(answers.map(\.code) == [.invalidProducerIDMapping, nil, nil, nil])
+        node.advance(milliseconds: 0)
         node.commit()
         #expect(
             answers.map(\.code) == [

@@ -16,7 +16,10 @@ groups:
           summary: "{{ $value }} partitions have no leader"
       - alert: DmqRecordsLost
         # Not increase(): the loss may precede the first scrape after a restart.
-        expr: dmq_lost_committed_records_total > 0 unless dmq_lost_committed_records_total == dmq_lost_committed_records_total offset 1h
+        expr: >-
+          dmq_lost_committed_records_total - (
+          dmq_lost_committed_records_total offset 1h <= dmq_lost_committed_records_total
+          or 0 * dmq_lost_committed_records_total) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has cut off committed records that a new leader lacked"

@@ -18,11 +18,14 @@ struct DeposedCoordinatorTests {
 
     @Test("it gives no outdated stable offset, and the simulation finds one without the proof of leadership")
     func outdated() throws {
+        var trace: [String] = []
         func failure(seed: UInt64, requiresStable: Bool) throws -> String? {
             let simulation = try ClusterSimulation(seed: seed, faults: [])
             simulation.schedule(after: 0) {
                 for case let reader as StableOffsetReader in simulation.clients {
                     reader.requiresStable = requiresStable
+                    // This creates the topic of offsets.
+                    reader.process.run { reader.findCoordinator(of: "any", type: 0) { _ in } }
                 }
                 // The group stays away. The expiry of its sessions would be a write that never commits on
                 // the deposed coordinator, which then holds back all answers.
@@ -33,6 +36,7 @@ struct DeposedCoordinatorTests {
                 }
             }
             cutCoordinator(simulation)
+            defer { trace = simulation.trace.all }
             return simulation.run(faultMilliseconds: 4000)
         }
         for seed in 1...5 as ClosedRange<UInt64> {
@@ -41,6 +45,6 @@ struct DeposedCoordinatorTests {
             #expect(try failure(seed: seed, requiresStable: true) == nil, "seed \(seed)")
             return
         }
-        Issue.record("no outdated offset was found")
+        Issue.record("no outdated offset was found; the last run:\n\(trace.joined(separator: "\n"))")
     }
 }
