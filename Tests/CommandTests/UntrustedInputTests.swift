@@ -41,7 +41,7 @@ struct UntrustedInputTests {
         for (line, words) in [
             ("server --check --config /dev/zero", "more than 1"),
             ("user list --config /dev/zero", "too large"),
-            ("user add alice --password-file /dev/zero", "more than 1"),
+            ("user add alice --password-file /dev/zero", "longer than 4096 bytes"),
             ("user add alice < /dev/zero", "longer than 4096 bytes"),
             ("produce t --whole-file --file /dev/zero", "longer than 64"),
             ("produce t < <(echo first; cat /dev/zero)", "longer than 64"),

@@ -200,12 +200,15 @@ enum ClusterCommand {
     ) async throws -> Answer {
         let limit = command.duration("timeout")
         var waited = Duration.zero
-        while true {
-            let (answer, isFinal) = try await ask()
-            if isFinal || waited >= limit { return answer }
+        var last = try await ask()
+        while !last.isFinal && waited < limit {
             Pause().wait(nanoseconds: 200_000_000)
             waited += .milliseconds(200)
+            // The calls share the time-out, so the last one may have no time left.
+            guard let next = try? await ask() else { break }
+            last = next
         }
+        return last.answer
     }
 
     private static func removeController(
