@@ -72,7 +72,8 @@ func tests(
 }
 
 let fuzzerDependencies: [Target.Dependency] = [
-    "Base", "SystemIO", "RecordFormat", "Settings", "LogStorage", "KafkaProtocol", "ProtocolSchema",
+    "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+    "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
 ]
 
@@ -121,14 +122,22 @@ let package = Package(
                 "Base", "Names", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"),
                 "CShims",
             ]),
-        library("Settings", ["Base"]),
+
+        // Level 1: JSON, properties files, sizes, durations and times as text; requests to web servers.
+        library("TextFormats", ["Base"]),
+        library("WebClient", ["CCurl"]),
+
+        // Level 2: settings, command lines, and the messages of OpenTelemetry.
+        library("Settings", ["Base", "TextFormats"]),
+        library("CommandLineKit", ["Base", "TextFormats"]),
+        library("OpenTelemetry", ["RecordFormat"]),
 
         // Level 2: the storage engine.
-        library("LogStorage", ["Base", "Names", "SystemIO", "RecordFormat"]),
-        library("Transport", ["Base", "SystemIO"]),
+        library("LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"]),
+        library("Transport", ["Base", "TextFormats", "SystemIO"]),
 
         // Level 2: identities and permissions.
-        library("Security", ["Base", "Names", "SystemIO", "COpenSSL", "CCurl"]),
+        library("Security", ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
 
         // Level 2: consensus, as a function of what comes in.
         library("RaftConsensus", ["Base"]),
@@ -149,7 +158,8 @@ let package = Package(
         .target(
             name: "DMQClient",
             dependencies: [
-                "Base", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport",
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
+                "Transport",
                 "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
@@ -157,7 +167,8 @@ let package = Package(
         library(
             "RaftController",
             [
-                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security",
+                "KafkaProtocol",
                 "ClusterMetadata", "RaftConsensus",
             ]),
 
@@ -168,7 +179,8 @@ let package = Package(
         library(
             "Broker",
             [
-                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+                "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+                "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
             ]),
@@ -180,7 +192,8 @@ let package = Package(
         library(
             "AdminHTTP",
             [
-                "Base", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport",
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
+                "Transport",
                 "Security",
                 "Broker", "CMicrohttpd", "CConsole",
             ]),
@@ -192,17 +205,22 @@ let package = Package(
         executable(
             "dmq",
             [
-                "Base", "Names", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker",
+                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
+                "Security", "DMQClient", "Broker",
                 "AdminHTTP", "CSQLite",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
             "dmq-dump-log",
-            ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"]),
+            [
+                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
+                "KafkaProtocol", "ClusterMetadata",
+            ]),
         executable(
             "dmq-bench",
             [
-                "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
+                "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
             ]),
@@ -218,9 +236,11 @@ let package = Package(
             name: "SimulationKit", dependencies: ["Base", "SystemIO", "RecordFormat"],
             path: "Tests/SimulationKit",
             swiftSettings: strict),
-        tests("BaseTests", ["Base", "Names"]),
-        tests("SystemIOTests", ["Base", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
-        tests("RecordFormatTests", ["Base", "RecordFormat", "CAllocationCounter"]),
+        tests("BaseTests", ["Base", "CommandLineKit", "TextFormats", "Names"]),
+        tests(
+            "SystemIOTests",
+            ["Base", "TextFormats", "SystemIO", "CLinux", "SimulationKit", "CAllocationCounter"]),
+        tests("RecordFormatTests", ["Base", "OpenTelemetry", "RecordFormat", "CAllocationCounter"]),
         tests("SettingsTests", ["Base", "Settings", "LogStorage"]),
         tests(
             "LogStorageTests",
@@ -229,7 +249,7 @@ let package = Package(
             "ReplicationTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "Replication", "SimulationKit"]),
         tests("RaftConsensusTests", ["Base", "RaftConsensus"], exclude: ["Scenarios"]),
-        tests("SecurityTests", ["Base", "SystemIO", "Security"]),
+        tests("SecurityTests", ["Base", "TextFormats", "SystemIO", "Security"]),
         tests("KafkaProtocolTests", ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"]),
         tests(
             "TransportTests", ["Base", "SystemIO", "Transport", "SimulationKit", "CAllocationCounter"]),
@@ -247,7 +267,7 @@ let package = Package(
         tests(
             "BrokerTests",
             [
-                "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+                "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
                 "Transport", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators",
                 "Security", "Broker", "SimulationKit",
                 "CAllocationCounter", "ProtocolSchema",
@@ -259,7 +279,8 @@ let package = Package(
                 "DMQClient", "EmbeddedBroker",
             ]),
         tests(
-            "AdminHTTPTests", ["Base", "RecordFormat", "Settings", "AdminHTTP", "dmq"], exclude: ["clients"]),
+            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+            exclude: ["clients"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
@@ -275,7 +296,8 @@ let package = Package(
         tests(
             "CommandTests",
             [
-                "Base", "SystemIO", "RecordFormat", "KafkaProtocol", "LogStorage", "Settings", "dmq",
+                "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
+                "LogStorage", "Settings", "dmq",
                 "dmq-dump-log", "dmq-bench", "DMQClient",
             ]),
         tests(

@@ -1,5 +1,6 @@
 internal import Base
 internal import Settings
+internal import TextFormats
 
 /// Reads the fields of a JSON object in the body of a request.
 struct BodyReader {

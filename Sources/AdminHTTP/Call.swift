@@ -2,6 +2,7 @@ internal import Base
 internal import Broker
 internal import KafkaProtocol
 internal import SystemIO
+internal import TextFormats
 
 /// A request on its way to an answer, as its endpoint sees it.
 struct Call {

@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// A route of the REST interface with its description and its handler.
 struct Endpoint: Sendable {

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// Everything that can be asked. A family is one file in Endpoints, with its list here.
 enum EndpointTable {

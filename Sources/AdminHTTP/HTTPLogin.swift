@@ -1,7 +1,7 @@
-internal import Base
 internal import Broker
 internal import KafkaProtocol
 internal import Security
+internal import TextFormats
 
 /// The user of a request, from its `Authorization` header.
 enum HTTPLogin: Equatable {

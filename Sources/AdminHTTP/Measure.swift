@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// What a number in a request counts. It may be written with a unit as well, as on command lines.
 enum Measure: Sendable {

@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// The OpenAPI 3.1 document, made from the endpoints that are served.
 enum OpenAPIDocument {

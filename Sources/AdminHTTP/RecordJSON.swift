@@ -1,5 +1,6 @@
 internal import Base
 internal import RecordFormat
+internal import TextFormats
 
 /// Records as JSON. Keys, values and the values of headers are bytes: text where they are UTF-8, else base64
 /// in a field of its own.

@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// Why a request gets no other answer: a status, and words that say what was wrong and what to do.
 struct RequestRefusal: Error, Sendable {

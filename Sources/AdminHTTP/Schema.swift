@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// What a JSON value looks like, as JSON Schema (2020-12, which OpenAPI 3.1 uses) says it.
 indirect enum Schema: Sendable {

@@ -73,7 +73,7 @@ private func hexadecimal(_ number: UInt32) -> String { String(number, radix: 16,
 extension Unicode.Scalar {
     /// The JSON escape of a control character, a line separator or a character that reverses the direction
     /// of text; nil for all others.
-    var controlEscape: String? {
+    public var controlEscape: String? {
         switch value {
         case 0x09: return "\\t"
         case 0x0A: return "\\n"
@@ -86,11 +86,11 @@ extension Unicode.Scalar {
     }
 
     /// Any kind of space, line ends not counted.
-    var isSpace: Bool { self == "\t" || properties.generalCategory == .spaceSeparator }
+    public var isSpace: Bool { self == "\t" || properties.generalCategory == .spaceSeparator }
 
     /// Takes no room, or is not there for people: control characters, marks of direction and of byte order,
     /// zero-width spaces, numbers that stand for no character.
-    var isInvisible: Bool {
+    public var isInvisible: Bool {
         switch properties.generalCategory {
         case .control, .format, .lineSeparator, .paragraphSeparator, .privateUse, .surrogate, .unassigned:
             true

@@ -1,6 +1,6 @@
-internal import Base
 public import Security
 public import SystemIO
+internal import TextFormats
 
 /// Settings in the names of Kafka's clients, from a file (`client.properties`) and from pairs such as
 /// `sasl.username=alice`. librdkafka's names are taken too. A later value replaces an earlier one.

@@ -49,7 +49,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Nil once the log is not used any more. The queue holds us as long as it has requests of ours: holding
     /// it too then would keep both, and every file and buffer of theirs, for ever.
     private var queue: (any AppendQueue)?
-    private let road: AppendRoad
+    private let road: AppendMethod
     private let owner: any GroupCommitOwner
 
     /// A write in flight (queued road only) and where it ends.
@@ -84,7 +84,7 @@ final class GroupCommit: AppendCompletionHandler {
 
     init(
         file: any File, position: Int64, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
-        road: AppendRoad, wave: SyncWave, owner: any GroupCommitOwner
+        road: AppendMethod, wave: SyncWave, owner: any GroupCommitOwner
     ) {
         self.file = file
         pendingPosition = position

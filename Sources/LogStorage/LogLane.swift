@@ -3,7 +3,7 @@ internal import RecordFormat
 public import SystemIO
 
 /// By which road appends reach the file.
-public enum AppendRoad: String, Sendable, CaseIterable {
+public enum AppendMethod: String, Sendable, CaseIterable {
     /// pwritev on the lane, then, where asked, one fdatasync through the queue for all that wait.
     case direct
     /// One linked write + fdatasync through the queue for all that wait.
@@ -19,7 +19,7 @@ public enum AppendRoad: String, Sendable, CaseIterable {
 public final class LogLane {
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
-    public let road: AppendRoad
+    public let road: AppendMethod
     let scanContext: ScanContext
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
@@ -38,7 +38,7 @@ public final class LogLane {
 
     /// - Parameter seed: of the jitter that spreads the rolling of segments.
     public init(
-        queue: any AppendQueue, timeSource: any TimeSource, road: AppendRoad = .direct, seed: UInt64 = 0
+        queue: any AppendQueue, timeSource: any TimeSource, road: AppendMethod = .direct, seed: UInt64 = 0
     ) {
         self.queue = queue
         self.timeSource = timeSource
@@ -99,7 +99,7 @@ public final class LogLane {
         owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
     }
 
-    /// Whether all appends whose syncs are held back have allowed a delay (`AppendTerms.mayDelaySync`).
+    /// Whether all appends whose syncs are held back have allowed a delay (`AppendOptions.mayDelaySync`).
     public var mayDelaySyncs: Bool { dirtyLogs.allSatisfy { $0.commit.mayDelaySync } }
 
     /// Begins syncs that were held back.

@@ -58,7 +58,7 @@ public final class LogManager: RecoveryPointKeeper {
     }
 
     /// Makes a log for a partition that has none, in the working directory with the fewest logs of this lane.
-    /// Nothing of it is durable before its first record is (see LogBirth.swift).
+    /// Nothing of it is durable before its first record is (see PendingLogCreation.swift).
     ///
     /// A directory of the topic that is there, because it could not be opened at start or made whole, is
     /// taken up.

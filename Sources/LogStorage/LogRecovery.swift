@@ -33,12 +33,13 @@ struct LogRecovery {
 
     mutating func run() throws -> RecoveredLog {
         guard try fileSystem.attributes(of: place.path) != nil else {
-            return try begin(LogBirth(number: try place.directory.createChild(place.path)))
+            return try begin(PendingLogCreation(number: try place.directory.createChild(place.path)))
         }
         try list()
         if try wasNeverUsed() {
             let metadata = try PartitionMetadata.read(ofLog: place.path, fileSystem)
-            return try begin(LogBirth(topicID: metadata?.topicID, number: place.directory.childCount))
+            return try begin(
+                PendingLogCreation(topicID: metadata?.topicID, number: place.directory.childCount))
         }
         let bases = try tidyFiles()
         if bases.isEmpty {

@@ -1,6 +1,7 @@
 internal import Base
 internal import RecordFormat
 internal import SystemIO
+internal import TextFormats
 
 /// Which of a log's oldest segments retention lets go. A pure function of what is known of the segments.
 enum LogRetention {

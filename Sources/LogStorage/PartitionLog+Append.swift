@@ -15,7 +15,7 @@ public struct LogAppendResult: Sendable {
 }
 
 /// What an append says of the transaction that its batch opens or ends, and of its sync.
-public struct AppendTerms: Sendable {
+public struct AppendOptions: Sendable {
     /// Whether the coordinator has to have confirmed a transaction that the batch opens, and how it did.
     public let verification: TransactionVerification.Requirement
     /// The transaction version of a marker: see `ProducerStates.checkMarker`.
@@ -64,7 +64,7 @@ extension PartitionLog {
     /// - Throws: what is wrong with the batches; nothing has been appended then.
     public func appendAsLeader(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch, origin: AppendOrigin = .client,
-        terms: AppendTerms = AppendTerms(), durably: Bool
+        terms: AppendOptions = AppendOptions(), durably: Bool
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable()
@@ -349,7 +349,7 @@ extension PartitionLog {
 
     /// Non-nil when the log has the batch already.
     private func checkProducer(
-        _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ terms: AppendTerms
+        _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ terms: AppendOptions
     ) throws(LogError) -> LogAppendResult? {
         guard header.hasProducerID else { return nil }
         do {

@@ -70,7 +70,7 @@ public final class PartitionLog {
     public internal(set) var damage: [LogDamage] = []
     var isClosed = false
     /// Until the first change: see `settle`.
-    var birth: LogBirth?
+    var birth: PendingLogCreation?
     /// The files are as they were closed in order.
     var isUntouched: Bool
     /// Where a truncation that has begun and not ended is to end.

@@ -16,7 +16,7 @@ struct RecoveredLog {
     var recoveryPoint = Offset.zero
     var syncs = RecoverySyncs()
     /// Set for a log that has never held a record.
-    var birth: LogBirth?
+    var birth: PendingLogCreation?
     /// The files are as they were closed in order.
     var isUntouched = false
     /// What the checkpoints said.
@@ -58,7 +58,7 @@ public struct RecoveredPartition: @unchecked Sendable {
 
 extension PartitionLog {
     /// Opens a log, recovering what a crash left (see RecoveryTables.swift), or creates it; see
-    /// LogBirth.swift for when it is durable.
+    /// PendingLogCreation.swift for when it is durable.
     public static func open(
         _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
     ) throws(LogError) -> PartitionLog {

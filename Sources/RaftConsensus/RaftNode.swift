@@ -41,7 +41,7 @@ public struct RaftNode: Sendable {
     var effects = EffectQueue()
     /// The highest time that was told.
     var now: Duration
-    private var patience = Patience()
+    private var patience = ElectionBackoff()
     let ignoredRule: SafetyRule?
 
     /// A node as it comes to life.

@@ -136,7 +136,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     ///   - part: handed back to the waiter.
     public func append(
         _ batches: BufferSlice, acks: RequiredAcks, origin: AppendOrigin = .client,
-        terms: AppendTerms = AppendTerms(), waiter: any ProduceWaiter, part: Int
+        terms: AppendOptions = AppendOptions(), waiter: any ProduceWaiter, part: Int
     ) throws(ReplicaError) -> Appended {
         if let endReason { throw endReason }
         if acks == .all, !hasEnoughInSync {

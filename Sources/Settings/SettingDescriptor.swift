@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// Another key for a setting. Of several synonyms the first one that has a value decides.
 public struct SettingSynonym: Sendable, Equatable {

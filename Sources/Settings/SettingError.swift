@@ -1,4 +1,5 @@
-public import Base
+internal import Base
+public import TextFormats
 
 /// Why a key or a value is refused. Every description names the key, the value and a valid alternative.
 public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConvertible {

@@ -1,4 +1,5 @@
-public import Base
+internal import Base
+public import TextFormats
 
 /// What a setting's number counts.
 public enum SettingUnit: String, Sendable, CaseIterable {

@@ -1,5 +1,5 @@
-internal import Base
 internal import SystemIO
+internal import TextFormats
 
 /// The head of an HTTP request that nobody here serves: looked through for its end, and answered.
 struct HTTPHead {

@@ -1,8 +1,8 @@
-import Base
 import CBaseline
 import LogStorage
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// Appends batches to logs, in a closed loop of so many appenders.
 final class AppendBenchmark: Benchmark {

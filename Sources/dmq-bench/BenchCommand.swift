@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 
 /// What `dmq-bench` understands, but for what measures a cluster from outside.
 enum BenchCommand {

@@ -1,5 +1,5 @@
-import Base
 import ClusterMetadata
+internal import CommandLineKit
 import LogStorage
 import RaftController
 import RecordFormat

@@ -3,6 +3,7 @@ import CBaseline
 import LogStorage
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// Reads a log from start to end, slice by slice, each sent to a socket by sendfile.
 final class ReadBenchmark: Benchmark {

@@ -1,8 +1,8 @@
-import Base
 import CBaseline
 import LogStorage
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// Opens a log as after a crash that left no checkpoint: every batch is read and checked, and the indexes are
 /// made anew.

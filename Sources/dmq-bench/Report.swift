@@ -1,4 +1,5 @@
-import Base
+internal import CommandLineKit
+internal import TextFormats
 
 /// Turns comparisons into what is printed.
 enum Report {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import LogStorage
 import SystemIO
 
@@ -56,7 +56,7 @@ enum StorageCommand {
                 "back-end", .choice(AppendQueueChoice.allCases.map(\.rawValue)), default: "auto",
                 summary: "append queue"),
             CommandOption(
-                "road", .choice(AppendRoad.allCases.map(\.rawValue)), default: "direct",
+                "road", .choice(AppendMethod.allCases.map(\.rawValue)), default: "direct",
                 summary: "pwritev by the lane, or write and sync linked in the queue"),
             CommandOption("preallocate", onOff, default: "on", summary: "allocate blocks ahead, both sides"),
             CommandOption(

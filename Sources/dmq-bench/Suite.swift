@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import CommandLineKit
 import SystemIO
 
 /// The options that all suites share.

@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import CommandLineKit
 
 /// Runs the program.
 /// - Returns: its exit status.

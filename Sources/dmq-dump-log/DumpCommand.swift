@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import SystemIO
 
 /// The program: parses its arguments and prints the files that they name.

@@ -1,5 +1,5 @@
-import Base
 import RecordFormat
+internal import TextFormats
 
 /// What stands behind a name in a printed line.
 indirect enum DumpValue {

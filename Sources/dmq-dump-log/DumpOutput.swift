@@ -1,5 +1,6 @@
-import Base
+internal import CommandLineKit
 import SystemIO
+internal import TextFormats
 
 /// Writes lines as text or as JSON, and counts damaged places.
 final class DumpOutput {

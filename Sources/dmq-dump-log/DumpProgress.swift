@@ -1,4 +1,5 @@
 import Base
+internal import CommandLineKit
 import SystemIO
 
 /// Says on a terminal how much has been read; silent elsewhere and when there is little to read.

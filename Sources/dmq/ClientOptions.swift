@@ -1,7 +1,9 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// The options of all commands that connect to brokers.
 enum ClientOptions {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 
 /// Text with the escapes `\n`, `\t`, `\r`, `\0`, `\\` and `\x41`, for separators and formats.
 enum EscapedText {

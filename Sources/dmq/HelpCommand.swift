@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import SystemIO
 
 /// `dmq help` and `dmq version`: the same as `--help` and `--version`. Also writes the manual pages.

@@ -1,5 +1,5 @@
-import Base
 import SystemIO
+internal import TextFormats
 
 /// The beginning of an input of `dmq produce`: removes a byte order mark and converts UTF-16, so that a file
 /// from Windows gives the same records as one from Linux.

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 
 /// Options of Kafka's command-line tools that `dmq` does not have, and what to write instead.
 enum KafkaOptions {

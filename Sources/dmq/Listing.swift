@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 
 /// A column of a list: with a title in the table, and a field name in the JSON.
 struct ListColumn<Row> {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import RecordFormat
 import SystemIO
 

@@ -2,6 +2,7 @@ import Base
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// One run of `dmq produce`.
 final class ProduceRun {

@@ -1,6 +1,7 @@
 import AdminHTTP
 import Base
 import Broker
+internal import CommandLineKit
 import DMQClient
 import Settings
 import SystemIO

@@ -1,5 +1,5 @@
-import Base
 import Broker
+internal import CommandLineKit
 import Settings
 import SystemIO
 

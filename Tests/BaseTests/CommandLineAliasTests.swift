@@ -1,4 +1,5 @@
 import Base
+import CommandLineKit
 import Testing
 
 @Suite("Other spellings of options and arguments")

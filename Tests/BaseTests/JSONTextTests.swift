@@ -1,6 +1,7 @@
 import Base
 import Foundation
 import Testing
+import TextFormats
 
 @Suite struct JSONTextTests {
     @Test("objects, arrays and every kind of value come out as written by hand")

@@ -1,5 +1,6 @@
 import Base
 import Testing
+import TextFormats
 
 @Suite struct NearestSpellingTests {
     @Test("a misspelt word finds the nearest known one, a strange one finds none")

@@ -1,5 +1,6 @@
 import Base
 import Testing
+import TextFormats
 
 @Suite("sizes, lengths of time and numbers")
 struct QuantityTextTests {

@@ -1,5 +1,6 @@
 import Base
 import Testing
+import TextFormats
 
 @Suite("text files and messages")
 struct TextOfUsersTests {

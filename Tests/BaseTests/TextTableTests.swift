@@ -1,4 +1,5 @@
 import Base
+import CommandLineKit
 import Testing
 
 @Suite struct TextTableTests {

@@ -1,5 +1,6 @@
 import Base
 import Testing
+import TextFormats
 
 @Suite("points in time")
 struct TimeTextTests {

@@ -7,11 +7,11 @@ import RecordFormat
 /// The active controller of brokers 1 and 2, on a lane without a node. Broker 2 is at a port of this machine.
 final class ActiveController {
     let fixture: LaneFixture
-    let seat: QuorumSeat
+    let seat: LocalQuorumMember
 
     init(port: UInt16 = 0, _ settings: [(key: String, value: String)] = []) throws {
         fixture = try LaneFixture(settings)
-        seat = try QuorumSeat(fixture.core, endpoints: [], logger: fixture.sink.logger())
+        seat = try LocalQuorumMember(fixture.core, endpoints: [], logger: fixture.sink.logger())
         try seat.controller.start(registering: Self.registration(1, port: port))
         _ = try run(Self.registration(2, port: port))
         fixture.core.begin(seat.controller.image)

@@ -10,7 +10,7 @@ import Testing
     private final class Subscriber {
         var news: [String] = []
 
-        func take(_ news: MetadataNews) {
+        func take(_ news: MetadataChange) {
             switch news {
             case .records(let records, let offset): self.news.append("\(records.count) records to \(offset)")
             case .image(let image, let offset):

@@ -1,4 +1,3 @@
-import Base
 import ClusterMetadata
 import KafkaProtocol
 import RecordFormat
@@ -6,6 +5,7 @@ import Security
 import SimulationKit
 import SystemIO
 import Testing
+import TextFormats
 
 @testable import Broker
 

@@ -1,4 +1,4 @@
-import Base
+import CommandLineKit
 import Foundation
 import LogStorage
 import RecordFormat

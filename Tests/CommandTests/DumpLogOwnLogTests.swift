@@ -4,6 +4,7 @@ import LogStorage
 import RecordFormat
 import SystemIO
 import Testing
+import TextFormats
 
 @testable import dmq_dump_log
 

@@ -1,4 +1,4 @@
-import Base
+import CommandLineKit
 import RecordFormat
 import Testing
 

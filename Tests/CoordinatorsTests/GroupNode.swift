@@ -48,7 +48,7 @@ final class MemoryLog: CoordinatorLog {
 extension GroupMachine {
     /// A machine that has nothing but the log.
     static func replaying(
-        _ log: MemoryLog, _ settings: GroupSettings, _ surroundings: (any GroupSurroundings)? = nil
+        _ log: MemoryLog, _ settings: GroupSettings, _ surroundings: (any GroupEnvironment)? = nil
     ) throws -> GroupMachine {
         let machine = GroupMachine(settings, surroundings: surroundings)
         for (record, kind) in zip(log.records, log.kinds) {

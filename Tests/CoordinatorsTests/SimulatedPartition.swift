@@ -11,7 +11,7 @@ struct SimulatedBatch {
     let transactionalID: String
     let producer: CoordinatorProducer
     let sequence: Int32
-    /// Of the client: see `TransactionSpeech`.
+    /// Of the client: see `TransactionVersion`.
     let version: Int16
 }
 

@@ -5,7 +5,7 @@ import Testing
 @testable import Coordinators
 
 /// A cluster's topics in a table. Each topic that is made gets the next ID.
-final class TableOfTopics: GroupSurroundings {
+final class TableOfTopics: GroupEnvironment {
     private(set) var version: Int64 = 0
     private var topics: [String: GroupTopic] = [:]
     private var nextID: UInt64 = 1

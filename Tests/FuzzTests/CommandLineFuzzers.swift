@@ -1,4 +1,6 @@
 import Base
+import CommandLineKit
+import TextFormats
 
 let commandLineFuzzers: [Fuzzer] = [
     Fuzzer(

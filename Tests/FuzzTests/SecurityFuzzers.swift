@@ -1,6 +1,6 @@
-internal import Base
 internal import Security
 internal import SystemIO
+import TextFormats
 
 /// The tokens and the settings of logins.
 let securityFuzzers = [

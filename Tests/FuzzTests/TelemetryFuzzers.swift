@@ -1,3 +1,4 @@
+import OpenTelemetry
 internal import RecordFormat
 
 /// The metrics that clients push, and the trace headers of records.

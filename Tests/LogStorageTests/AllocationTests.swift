@@ -27,7 +27,7 @@ private final class DiskLog: PartitionLogObserver {
     /// An append queue, the road to it, and what appends wait for.
     struct Way: Sendable, CustomTestStringConvertible {
         let queue: AppendQueueChoice
-        let road: AppendRoad
+        let road: AppendMethod
         let isDurable: Bool
 
         var testDescription: String {
@@ -35,7 +35,7 @@ private final class DiskLog: PartitionLogObserver {
         }
 
         static let all = [AppendQueueChoice.ioUring, .epoll].flatMap { queue in
-            AppendRoad.allCases.flatMap { road in
+            AppendMethod.allCases.flatMap { road in
                 [false, true].map { Way(queue: queue, road: road, isDurable: $0) }
             }
         }

@@ -45,7 +45,7 @@ struct HeldSyncTests {
         fixture.lane.holdsSyncs = true
         func stream() throws {
             _ = try log.appendAsLeader(
-                TestBatches.batch(), leaderEpoch: LeaderEpoch(0), terms: AppendTerms(mayDelaySync: true),
+                TestBatches.batch(), leaderEpoch: LeaderEpoch(0), terms: AppendOptions(mayDelaySync: true),
                 durably: true)
             fixture.lane.flush()
         }

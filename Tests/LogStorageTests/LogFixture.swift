@@ -16,7 +16,7 @@ final class LogFixture {
     private(set) var lane: LogLane
     var configuration: LogConfiguration
     let recycleByteCount: Int64
-    let road: AppendRoad
+    let road: AppendMethod
     private var seed: UInt64
 
     static let partition = TopicPartition(topic: "events", partition: 0)
@@ -24,7 +24,7 @@ final class LogFixture {
 
     init(
         configuration: LogConfiguration = LogFixture.smallSegments(), seed: UInt64 = 1,
-        road: AppendRoad = .direct,
+        road: AppendMethod = .direct,
         recycleByteCount: Int64 = 0
     ) throws {
         self.configuration = configuration

@@ -24,8 +24,8 @@ struct LogReleaseTests {
 
     @Test(
         "a log that is abandoned with requests in flight is not held, nor is its lane, nor any file",
-        arguments: AppendRoad.allCases, Moment.allCases)
-    func abandoned(road: AppendRoad, moment: Moment) throws {
+        arguments: AppendMethod.allCases, Moment.allCases)
+    func abandoned(road: AppendMethod, moment: Moment) throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         let reservations: ReservationCount
@@ -45,8 +45,8 @@ struct LogReleaseTests {
 
     @Test(
         "a log that nobody abandons or closes lets go of its lane all the same",
-        arguments: AppendRoad.allCases)
-    func dropped(road: AppendRoad) throws {
+        arguments: AppendMethod.allCases)
+    func dropped(road: AppendMethod) throws {
         weak var disk: SimulatedDisk?
         do {
             let fixture = try LogFixture(road: road)
@@ -60,8 +60,8 @@ struct LogReleaseTests {
 
     @Test(
         "a log that is closed is not held by the lane that it asked for a flush",
-        arguments: AppendRoad.allCases)
-    func closed(road: AppendRoad) throws {
+        arguments: AppendMethod.allCases)
+    func closed(road: AppendMethod) throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         do {
@@ -80,8 +80,8 @@ struct LogReleaseTests {
 
     @Test(
         "a log deleted with appends in flight writes nothing more, and its lane goes on",
-        arguments: AppendRoad.allCases, Moment.allCases)
-    func deleted(road: AppendRoad, moment: Moment) throws {
+        arguments: AppendMethod.allCases, Moment.allCases)
+    func deleted(road: AppendMethod, moment: Moment) throws {
         let disk = SimulatedDisk()
         let fileSystem = disk.mount()
         let store = try LogStore(

@@ -32,7 +32,7 @@ struct LostAppendTests {
     private static let noRoomForRecords = DiskFault(
         [.write], paths: .hasSuffix(".log"), trigger: .from(1), effect: .fail(.noSpace))
 
-    private func fixture(road: AppendRoad = .direct) throws -> LogFixture {
+    private func fixture(road: AppendMethod = .direct) throws -> LogFixture {
         var configuration = LogFixture.smallSegments()
         configuration.preallocatesSegments = false
         return try LogFixture(configuration: configuration, road: road)
@@ -63,8 +63,8 @@ struct LostAppendTests {
 
     @Test(
         "producers are known as far as the log goes, at once, when its leader epochs find no room",
-        arguments: AppendRoad.allCases)
-    func exactAtOnce(road: AppendRoad) throws {
+        arguments: AppendMethod.allCases)
+    func exactAtOnce(road: AppendMethod) throws {
         let fixture = try fixture(road: road)
         var log = try fixture.open()
         _ = try append(to: log, producer: 5, sequence: 0)
@@ -135,8 +135,8 @@ struct LostAppendTests {
 
     @Test(
         "a batch is refused whose segment is rolled when that loses the batch before it",
-        arguments: AppendRoad.allCases)
-    func rollThatLoses(road: AppendRoad) throws {
+        arguments: AppendMethod.allCases)
+    func rollThatLoses(road: AppendMethod) throws {
         let fixture = try fixture(road: road)
         let log = try fixture.open()
         _ = try append(to: log, sequence: 0)

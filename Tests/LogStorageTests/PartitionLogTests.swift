@@ -22,8 +22,8 @@ struct PartitionLogTests {
         fixture.settle()
     }
 
-    @Test("reads back what was appended, over many segments", arguments: AppendRoad.allCases)
-    func roundTrip(road: AppendRoad) throws {
+    @Test("reads back what was appended, over many segments", arguments: AppendMethod.allCases)
+    func roundTrip(road: AppendMethod) throws {
         let fixture = try LogFixture(road: road)
         let log = try fixture.open()
         try fill(log, fixture, count: 300)
@@ -42,8 +42,8 @@ struct PartitionLogTests {
         }
     }
 
-    @Test("syncs at once what is written and not yet synced", arguments: AppendRoad.allCases)
-    func syncNow(road: AppendRoad) throws {
+    @Test("syncs at once what is written and not yet synced", arguments: AppendMethod.allCases)
+    func syncNow(road: AppendMethod) throws {
         let fixture = try LogFixture(road: road)
         let log = try fixture.open()
         _ = try log.appendAsLeader(TestBatches.batch(), leaderEpoch: LeaderEpoch(0), durably: false)
@@ -53,8 +53,8 @@ struct PartitionLogTests {
         #expect(log.syncedEndOffset == Offset(1))
     }
 
-    @Test("opens without reading after a clean close, and goes on", arguments: AppendRoad.allCases)
-    func cleanRestart(road: AppendRoad) throws {
+    @Test("opens without reading after a clean close, and goes on", arguments: AppendMethod.allCases)
+    func cleanRestart(road: AppendMethod) throws {
         let fixture = try LogFixture(road: road)
         let log = try fixture.open()
         try fill(log, fixture, count: 200)
@@ -68,8 +68,8 @@ struct PartitionLogTests {
         #expect(again.damage.isEmpty)
     }
 
-    @Test("keeps every synced record over a power cut", arguments: AppendRoad.allCases, 1...20)
-    func powerCut(road: AppendRoad, seed: UInt64) throws {
+    @Test("keeps every synced record over a power cut", arguments: AppendMethod.allCases, 1...20)
+    func powerCut(road: AppendMethod, seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let fixture = try LogFixture(seed: seed, road: road)
         var log = try fixture.open()

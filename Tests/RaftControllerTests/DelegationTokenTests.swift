@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Delegation tokens")
 struct DelegationTokenTests {
-    private static let terms = DelegationTokenTerms(maximumMilliseconds: 10_000, renewalMilliseconds: 1_000)
+    private static let terms = DelegationTokenOptions(maximumMilliseconds: 10_000, renewalMilliseconds: 1_000)
     private static let alice = Principal(name: "alice")
     private static let bob = Principal(name: "bob")
 

@@ -1,3 +1,4 @@
+import OpenTelemetry
 import RecordFormat
 import Testing
 

@@ -23,7 +23,7 @@ final class LogSimulation {
     let census: Census
     let sink = RecordingLogSink()
     let settings: LogConfiguration
-    let road: AppendRoad
+    let road: AppendMethod
     let recycleByteCount: Int64
     var model = LogModel()
     private(set) var store: LogStore!

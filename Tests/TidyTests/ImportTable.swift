@@ -41,11 +41,16 @@ let moduleRules: [ModuleRule] = [
         "SystemIO", level: 1, ["Base", "CLiburing", "CLinux", "COpenSSL", "CShims"],
         system: ["Glibc", "Synchronization"]),
     ModuleRule("RecordFormat", level: 1, ["Base", "Names", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
-    ModuleRule("Settings", level: 1, ["Base"]),
+    ModuleRule("TextFormats", level: 1, ["Base"]),
+    ModuleRule("WebClient", level: 1, ["CCurl"]),
+    ModuleRule("CommandLineKit", level: 2, ["Base", "TextFormats"]),
+    ModuleRule("OpenTelemetry", level: 2, ["RecordFormat"]),
+    ModuleRule("Settings", level: 2, ["Base", "TextFormats"]),
     ModuleRule(
-        "LogStorage", level: 2, ["Base", "Names", "SystemIO", "RecordFormat"], system: ["Synchronization"]),
-    ModuleRule("Transport", level: 2, ["Base", "SystemIO"], system: ["Synchronization"]),
-    ModuleRule("Security", level: 2, ["Base", "Names", "SystemIO", "COpenSSL", "CCurl"]),
+        "LogStorage", level: 2, ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
+        system: ["Synchronization"]),
+    ModuleRule("Transport", level: 2, ["Base", "TextFormats", "SystemIO"], system: ["Synchronization"]),
+    ModuleRule("Security", level: 2, ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
     ModuleRule("RaftConsensus", level: 2, ["Base"]),
     ModuleRule("KafkaProtocol", level: 2, ["Base", "Names", "RecordFormat"]),
     ModuleRule("ClusterMetadata", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
@@ -55,7 +60,8 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "RaftController", level: 4,
         [
-            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security",
+            "KafkaProtocol",
             "ClusterMetadata",
             "RaftConsensus",
         ]),
@@ -63,20 +69,23 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "Broker", level: 5,
         [
-            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+            "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+            "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
         [
-            "Base", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol", "Transport", "Security",
+            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
+            "Transport", "Security",
             "Broker", "CMicrohttpd", "CConsole",
         ], system: ["Synchronization"]),
     ModuleRule(
         "dmq", level: 7,
         [
-            "Base", "Names", "SystemIO", "RecordFormat", "Settings", "Security", "DMQClient", "Broker",
+            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
+            "Security", "DMQClient", "Broker",
             "AdminHTTP",
             "CSQLite",
         ],
@@ -85,18 +94,25 @@ let moduleRules: [ModuleRule] = [
         "NodeLinks", level: 3, ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
     ModuleRule(
         "DMQClient", level: 4,
-        ["Base", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol", "Transport", "NodeLinks"],
+        [
+            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
+            "Transport", "NodeLinks",
+        ],
         system: ["FoundationEssentials", "Synchronization"]),
     ModuleRule(
         "EmbeddedBroker", level: 6, ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
     ModuleRule(
         "dmq-dump-log", level: 7,
-        ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "KafkaProtocol", "ClusterMetadata"],
+        [
+            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
+            "KafkaProtocol", "ClusterMetadata",
+        ],
         system: ["Foundation", "Synchronization"]),
     ModuleRule(
         "dmq-bench", level: 7,
         [
-            "Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
+            "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
+            "Security", "KafkaProtocol",
             "ClusterMetadata",
             "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
         ],
@@ -106,15 +122,18 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "SimulationKit", level: 3, ["Base", "SystemIO", "RecordFormat", "LogStorage"],
         system: ["Glibc", "Synchronization"]),
-    ModuleRule("BaseTests", level: testLevel, ["Base", "Names"], system: testing),
+    ModuleRule(
+        "BaseTests", level: testLevel, ["Base", "CommandLineKit", "TextFormats", "Names"], system: testing),
     ModuleRule(
         "SystemIOTests", level: testLevel,
-        ["Base", "SystemIO", "SimulationKit", "CShims", "CLinux", "CAllocationCounter"],
+        ["Base", "TextFormats", "SystemIO", "SimulationKit", "CShims", "CLinux", "CAllocationCounter"],
         system: testing + ["Synchronization", "Glibc"]),
     ModuleRule(
-        "RecordFormatTests", level: testLevel, ["Base", "RecordFormat", "CShims", "CAllocationCounter"],
+        "RecordFormatTests", level: testLevel,
+        ["Base", "OpenTelemetry", "RecordFormat", "CShims", "CAllocationCounter"],
         system: testing),
-    ModuleRule("SecurityTests", level: testLevel, ["Base", "SystemIO", "Security"], system: testing),
+    ModuleRule(
+        "SecurityTests", level: testLevel, ["Base", "TextFormats", "SystemIO", "Security"], system: testing),
     ModuleRule("SettingsTests", level: testLevel, ["Base", "Settings", "LogStorage"], system: testing),
     ModuleRule(
         "ReplicationTests", level: testLevel,
@@ -147,7 +166,8 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "BrokerTests", level: testLevel,
         [
-            "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+            "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
+            "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
             "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema",
         ], system: testing + ["Synchronization"]),
@@ -168,14 +188,16 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "FuzzTests", level: testLevel,
         [
-            "Base", "SystemIO", "RecordFormat", "Settings", "LogStorage", "KafkaProtocol", "ProtocolSchema",
+            "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+            "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
         ],
         system: testing),
     ModuleRule(
         "CommandTests", level: testLevel,
         [
-            "Base", "SystemIO", "RecordFormat", "KafkaProtocol", "LogStorage", "Settings", "dmq",
+            "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
+            "LogStorage", "Settings", "dmq",
             "dmq-dump-log", "dmq-bench", "DMQClient",
         ], system: testing),
     ModuleRule(
@@ -188,7 +210,8 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "CompatibilityTests", level: testLevel, ["DMQClient", "EmbeddedBroker", "dmq"], system: testing),
     ModuleRule(
-        "AdminHTTPTests", level: testLevel, ["Base", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+        "AdminHTTPTests", level: testLevel,
+        ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, ["Base"], system: testing),
 ]

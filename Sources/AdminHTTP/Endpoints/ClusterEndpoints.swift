@@ -1,8 +1,8 @@
-internal import Base
 internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
+internal import TextFormats
 
 /// Brokers, and who controls them.
 enum ClusterEndpoints {

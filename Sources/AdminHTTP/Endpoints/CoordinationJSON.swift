@@ -1,7 +1,7 @@
-internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
+internal import TextFormats
 
 /// Sessions, leases and keys as JSON, and what can be said against requests about them.
 enum CoordinationJSON {

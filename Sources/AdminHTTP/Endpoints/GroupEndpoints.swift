@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// Groups of consumers: who is in them, and how far they are.
 enum GroupEndpoints {

@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// Changes of committed offsets, first as a preview.
 enum GroupOffsetEndpoints {

@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// How far groups are behind, and where they do not get further.
 enum LagEndpoints {

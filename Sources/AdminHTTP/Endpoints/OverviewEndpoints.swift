@@ -1,6 +1,7 @@
 internal import Base
 internal import Broker
 internal import KafkaProtocol
+internal import TextFormats
 
 /// The state of the cluster on one page, with its problems.
 enum OverviewEndpoints {

@@ -1,6 +1,6 @@
-internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// The quorum that keeps the metadata.
 enum RaftEndpoints {

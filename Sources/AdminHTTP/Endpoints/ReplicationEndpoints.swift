@@ -2,6 +2,7 @@ internal import Base
 internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// Which partitions have their replicas in sync, how far the others are, and which are moving.
 enum ReplicationEndpoints {

@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import TextFormats
 
 /// Topics: what there is, making and deleting them.
 enum TopicEndpoints {

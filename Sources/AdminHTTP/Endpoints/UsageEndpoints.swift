@@ -1,6 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
+internal import TextFormats
 
 /// The size of topics, and what retention deletes next.
 enum UsageEndpoints {

@@ -12,12 +12,12 @@ internal import Transport
 /// | is paused, or cut off | its missing heartbeats | `broker.session.timeout.ms` |
 final class BrokerFencing: TimerHandler {
     private let core: LaneCore
-    private unowned let seat: QuorumSeat
+    private unowned let seat: LocalQuorumMember
     private var sessions = BrokerSessions()
     private var losses = BrokerLossCheck()
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: QuorumSeat) {
+    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
         self.core = core
         self.seat = seat
     }

@@ -16,7 +16,7 @@ final class ControllerAccess: @unchecked Sendable {
     private let lanes: [Lane]
     private(set) var host: ControllerHost?
     /// The seat of `host`, which each turn of the first lane uses.
-    private(set) var seat: QuorumSeat?
+    private(set) var seat: LocalQuorumMember?
 
     /// How long a command of this broker's own looks for an active controller.
     private static let searchMilliseconds: Int64 = 10_000
@@ -68,7 +68,8 @@ final class ControllerAccess: @unchecked Sendable {
     // Not specialized, for the build time: decision 0020.
     @_semantics("optimize.sil.specialize.generic.never")
     func submit<Command: ControllerCommand>(
-        _ command: Command, _ terms: CommandTerms<Command> = CommandTerms(), for caller: Caller,
+        _ command: Command, _ terms: ControllerCommandOptions<Command> = ControllerCommandOptions(),
+        for caller: Caller,
         on lane: Lane,
         completion: @escaping @Sendable (CommandAnswer<Command.Outcome>) -> Void
     ) {

@@ -20,7 +20,7 @@ enum ControllerRoute {
 ///
 /// | part | task |
 /// | --- | --- |
-/// | `QuorumSeat` | takes part in the metadata quorum |
+/// | `LocalQuorumMember` | takes part in the metadata quorum |
 /// | `MetadataFeed` | hands committed metadata to the lanes |
 /// | `BrokerMembership` | registers this broker and sends its heartbeats |
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
@@ -31,7 +31,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     // @unchecked: touched on the first lane only.
 
     let core: LaneCore
-    let seat: QuorumSeat
+    let seat: LocalQuorumMember
     let feed: MetadataFeed
     private let mutations: MutationQuotas
     private(set) lazy var fencing = BrokerFencing(core, seat)
@@ -60,7 +60,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         mutations = MutationQuotas(
             windowCount: settings[BrokerSettings.controllerQuotaWindows],
             windowSeconds: settings[BrokerSettings.controllerQuotaWindowSeconds])
-        seat = try QuorumSeat(core, endpoints: endpoints, logger: logger)
+        seat = try LocalQuorumMember(core, endpoints: endpoints, logger: logger)
     }
 
     // MARK: Start and stop
@@ -186,7 +186,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     ///     which the client is to be paused.
     ///   - completion: called when it is committed.
     func decide<Command: ControllerCommand>(
-        _ command: Command, _ terms: CommandTerms<Command>, for caller: Caller,
+        _ command: Command, _ terms: ControllerCommandOptions<Command>, for caller: Caller,
         decided: @escaping (Result<Command.Outcome, CommandRefusal>, Int64) -> Void,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {

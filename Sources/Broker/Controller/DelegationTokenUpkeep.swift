@@ -7,10 +7,10 @@ internal import Transport
 /// node is the active controller and there are any. On the first lane.
 final class DelegationTokenUpkeep {
     private let core: LaneCore
-    private unowned let seat: QuorumSeat
+    private unowned let seat: LocalQuorumMember
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: QuorumSeat) {
+    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
         self.core = core
         self.seat = seat
     }

@@ -3,7 +3,7 @@ internal import RecordFormat
 internal import Transport
 
 /// What a lane is told about the cluster.
-enum MetadataNews: Sendable {
+enum MetadataChange: Sendable {
     /// Committed records, and the offset after the last of them.
     case records([MetadataRecord], upTo: Offset)
     /// All metadata, which replace those that the lane has.
@@ -34,7 +34,7 @@ extension BrokerLane {
 /// Hands committed metadata from the controller to all lanes, in the order of the log. On the first lane.
 final class MetadataFeed {
     /// Passes news on to a lane; called on the first lane.
-    typealias Subscriber = (MetadataNews) -> Void
+    typealias Subscriber = (MetadataChange) -> Void
 
     private let subscribers: [Subscriber]
     private let waiters = MetadataWaiters()
@@ -45,7 +45,7 @@ final class MetadataFeed {
 
     init(_ subscribers: [Subscriber]) { self.subscribers = subscribers }
 
-    private func tell(_ news: MetadataNews) { for subscriber in subscribers { subscriber(news) } }
+    private func tell(_ news: MetadataChange) { for subscriber in subscribers { subscriber(news) } }
 
     /// Begins to hand on metadata.
     /// - Parameter known: the metadata that the lanes have.

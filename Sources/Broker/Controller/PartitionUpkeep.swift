@@ -12,10 +12,10 @@ internal import Transport
 /// | the same, and when a broker has joined | topics get the replicas that they lack (`GrowReplicas`) |
 final class PartitionUpkeep {
     private let core: LaneCore
-    private unowned let seat: QuorumSeat
+    private unowned let seat: LocalQuorumMember
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: QuorumSeat) {
+    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
         self.core = core
         self.seat = seat
     }

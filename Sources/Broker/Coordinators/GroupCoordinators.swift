@@ -14,11 +14,11 @@ final class GroupCoordinators: @unchecked Sendable {
     private let core: LaneCore
     let shards: CoordinatorShards<GroupMachine>
     /// Shared by all shards.
-    private let surroundings: LaneSurroundings
+    private let surroundings: LaneGroupEnvironment
 
     init(_ core: LaneCore) {
         self.core = core
-        let surroundings = LaneSurroundings(core)
+        let surroundings = LaneGroupEnvironment(core)
         self.surroundings = surroundings
         shards = CoordinatorShards(of: GroupPartition.offsetsTopic) { partition in
             let codec = CompressionCodec(

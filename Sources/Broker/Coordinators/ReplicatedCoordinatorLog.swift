@@ -67,7 +67,7 @@ final class ReplicatedCoordinatorLog: CoordinatorLog, ProduceWaiter {
             let leader = try core.leader(of: partition)
             let appended = try leader.append(
                 BufferSlice(IOBuffer(copying: batch)), acks: .all, origin: .coordinator,
-                terms: AppendTerms(verification: verification, markerVersion: markerVersion), waiter: self,
+                terms: AppendOptions(verification: verification, markerVersion: markerVersion), waiter: self,
                 part: 0)
             return appended.result.lastOffset + 1
         } catch {

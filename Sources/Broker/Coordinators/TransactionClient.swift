@@ -96,7 +96,7 @@ struct TransactionClient {
     ///
     /// - Parameter done: called once, on the asking lane.
     func commitOffsets(
-        _ request: TxnOffsetCommitRequest, _ speech: TransactionSpeech,
+        _ request: TxnOffsetCommitRequest, _ speech: TransactionVersion,
         done: @escaping (TxnOffsetCommitResponse) -> Void
     ) {
         guard let partition = GroupClient(broker: broker).partition(of: request.groupID) else {
@@ -110,7 +110,7 @@ struct TransactionClient {
     }
 
     private static func commitOffsets(
-        _ request: TxnOffsetCommitRequest, _ speech: TransactionSpeech, _ partition: TopicPartition,
+        _ request: TxnOffsetCommitRequest, _ speech: TransactionVersion, _ partition: TopicPartition,
         on owner: BrokerLane, reply: @escaping (TxnOffsetCommitResponse) -> Void
     ) {
         guard let leader = try? owner.core.leader(of: partition) else {

@@ -14,13 +14,13 @@ final class TransactionVerifier {
         let partition: TopicPartition
         let producer: CoordinatorProducer
         let transactionalID: String
-        let speech: TransactionSpeech
+        let speech: TransactionVersion
     }
 
     private struct Question: Hashable {
         let transactionalID: String
         let producer: CoordinatorProducer
-        let speech: TransactionSpeech
+        let speech: TransactionVersion
     }
 
     private struct Pending {
@@ -102,7 +102,7 @@ final class TransactionVerifier {
     }
 
     /// The code for the producer, translated to one that its version handles correctly.
-    private static func told(_ code: ErrorCode, _ speech: TransactionSpeech) -> ErrorCode {
+    private static func told(_ code: ErrorCode, _ speech: TransactionVersion) -> ErrorCode {
         switch code {
         case .concurrentTransactions where speech == .adding: code
         case .concurrentTransactions, .coordinatorLoadInProgress, .coordinatorNotAvailable, .notCoordinator:

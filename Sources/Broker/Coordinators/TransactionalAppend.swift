@@ -4,7 +4,7 @@ internal import LogStorage
 internal import RecordFormat
 
 /// How a request adds partitions to transactions, by its version (KIP-890).
-enum TransactionSpeech: Hashable, Sendable {
+enum TransactionVersion: Hashable, Sendable {
     /// The client has added the partition before. It does not know TRANSACTION_ABORTABLE.
     case addedBefore
     /// The same, of a client that knows TRANSACTION_ABORTABLE.
@@ -29,7 +29,7 @@ struct TransactionalAppend {
     let producer: CoordinatorProducer
     /// Of the first record; none for offsets.
     let sequence: SequenceNumber
-    let speech: TransactionSpeech
+    let speech: TransactionVersion
 }
 
 /// The coordinator's answer about such records.

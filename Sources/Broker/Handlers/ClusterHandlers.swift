@@ -27,7 +27,7 @@ enum ClusterHandlers {
             changes.append(.init(update.feature, level: update.maxVersionLevel, direction: direction))
         }
         let command = UpdateFeatures(changes, validateOnly: request.validateOnly)
-        context.submit(command, CommandTerms(timeoutMilliseconds: request.timeoutMilliseconds)) {
+        context.submit(command, ControllerCommandOptions(timeoutMilliseconds: request.timeoutMilliseconds)) {
             [changes] answer in
             if case .failure(let refusal) = answer.result { return respond(request, refusal, context) }
             if !request.validateOnly {

@@ -43,9 +43,9 @@ enum DelegationTokenHandlers {
     /// Of the requests to create and to describe tokens (KIP-373).
     private static let versionWithRequester: Int16 = 3
 
-    private static func terms(_ context: RequestContext) -> DelegationTokenTerms {
+    private static func terms(_ context: RequestContext) -> DelegationTokenOptions {
         let settings = context.core.settings
-        return DelegationTokenTerms(
+        return DelegationTokenOptions(
             maximumMilliseconds: settings[BrokerSettings.delegationTokenLifetime],
             renewalMilliseconds: settings[BrokerSettings.delegationTokenExpiry])
     }

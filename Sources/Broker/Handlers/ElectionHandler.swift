@@ -25,7 +25,7 @@ enum ElectionHandler {
                 topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
             }
         }
-        let terms = CommandTerms<ElectLeaders>(timeoutMilliseconds: request.timeoutMilliseconds)
+        let terms = ControllerCommandOptions<ElectLeaders>(timeoutMilliseconds: request.timeoutMilliseconds)
         context.submit(ElectLeaders(type, partitions), terms) { answer in
             switch answer.result {
             case .success(let outcomes):

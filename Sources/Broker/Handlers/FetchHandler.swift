@@ -56,7 +56,7 @@ enum FetchHandler {
         {
             limit = min(limit, allowed)
         }
-        let terms = FetchTerms(
+        let terms = FetchOptions(
             replica: replica, mayReadFollowers: replica == nil && context.version >= 11,
             consumer: replica == nil ? place(request, context) : nil,
             isolation: replica != nil

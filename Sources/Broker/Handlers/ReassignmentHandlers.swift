@@ -28,7 +28,8 @@ enum ReassignmentHandlers {
         }
         let command = AlterPartitionReassignments(
             targets, allowsFactorChange: request.allowReplicationFactorChange)
-        context.submit(command, CommandTerms(timeoutMilliseconds: request.timeoutMilliseconds)) { answer in
+        context.submit(command, ControllerCommandOptions(timeoutMilliseconds: request.timeoutMilliseconds)) {
+            answer in
             switch answer.result {
             case .success(let outcomes):
                 context.respond(

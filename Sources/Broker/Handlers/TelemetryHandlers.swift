@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import OpenTelemetry
 internal import RecordFormat
 internal import Security
 internal import Settings
@@ -85,7 +86,7 @@ enum TelemetryHandlers {
         if let known = state?.clientInstance, known.id == id, known.subscriptionVersion == version {
             return known
         }
-        let terms = context.broker.telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Terms()
+        let terms = context.broker.telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Options()
         let instance = ClientInstance(id, terms, subscriptionVersion: version)
         state?.clientInstance = instance
         return instance

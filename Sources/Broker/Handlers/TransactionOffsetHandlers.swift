@@ -39,7 +39,7 @@ enum TransactionOffsetHandlers {
             return context.respond(refused)
         }
         context.transactions.commitOffsets(
-            known, TransactionSpeech(offsetCommitVersion: context.version)
+            known, TransactionVersion(offsetCommitVersion: context.version)
         ) { [refused] response in
             var codes = response.topics.flatMap(\.partitions).map(\.errorCode).makeIterator()
             var whole = refused

@@ -187,7 +187,7 @@ final class BrokerLane: @unchecked Sendable {
         hasBegun = true
     }
 
-    func take(_ news: MetadataNews) {
+    func take(_ news: MetadataChange) {
         switch news {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
         case .image(let image, let offset): follow(core.take(image, upTo: offset))

@@ -54,10 +54,10 @@ struct CoordinationClient {
         _ request: CoordinateRequest, _ host: ControllerHost, _ done: @escaping (CoordinateResponse) -> Void
     ) {
         if request.isForwarded {
-            return CoordinationDesk(controller: host.controller, respond: done).decide(request)
+            return LeaseRequestHandler(controller: host.controller, respond: done).decide(request)
         }
         switch host.route {
-        case .here: CoordinationDesk(controller: host.controller, respond: done).decide(request)
+        case .here: LeaseRequestHandler(controller: host.controller, respond: done).decide(request)
         case .unknown: done(.refusal(.notController, "there is no active controller at the moment"))
         case .node(let leader, let address): forward(request, host, to: leader, at: address, done)
         }

@@ -29,10 +29,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private var current: RequestContext?
     /// Nil without one.
     private var session: FetchSession?
-    private var terms = FetchTerms()
+    private var terms = FetchOptions()
     /// In a session: its active partitions, in the same order.
     private var items: [FetchItem] = []
-    private var groups: [FetchGroup] = []
+    private var groups: [FetchLaneBatch] = []
     private var pendingGroupCount = 0
     /// Of the lanes that have read.
     private var yield = FetchYield()
@@ -60,7 +60,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     }
 
     /// Takes up a fetch. Without a session its partitions are added next; then it is started.
-    func begin(_ context: RequestContext, _ terms: FetchTerms, session: FetchSession?) {
+    func begin(_ context: RequestContext, _ terms: FetchOptions, session: FetchSession?) {
         current = context
         self.terms = terms
         self.session = session
@@ -68,7 +68,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         (isHeld, hasBeenIdle, hasRead, waitStart) = (false, false, false, nil)
     }
 
-    /// - Parameter readable: see `FetchTerms.readable`.
+    /// - Parameter readable: see `FetchOptions.readable`.
     func add(_ part: FetchPart, of sessionPart: FetchSessionPart? = nil, readable: AllowedNames) {
         let item = broker.memory.fetchItems.take() ?? FetchItem()
         item.begin(part, of: sessionPart)
@@ -82,7 +82,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         for group in groups where group.laneIndex == lane { return group.add(item) }
         let group =
             broker.memory.fetchGroups[lane].take()
-            ?? FetchGroup(home: broker, owner: broker.siblings.all[lane])
+            ?? FetchLaneBatch(home: broker, owner: broker.siblings.all[lane])
         group.begin(self, terms, isFirstRead: !hasRead)
         group.add(item)
         groups.append(group)

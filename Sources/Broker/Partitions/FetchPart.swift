@@ -23,7 +23,7 @@ struct FetchingReplica: Sendable {
 }
 
 /// How a fetch reads, whatever the partition.
-struct FetchTerms: Sendable {
+struct FetchOptions: Sendable {
     /// Nil for consumers.
     var replica: FetchingReplica?
     /// Whether followers serve it too: a consumer with version 11 or later (KIP-392).

@@ -12,7 +12,7 @@ final class FetchResponder {
 
     /// - Parameter isCurrent: whether the session has had no later fetch than this one.
     func respond(
-        with items: [FetchItem], to context: RequestContext, _ terms: FetchTerms, _ session: FetchSession?,
+        with items: [FetchItem], to context: RequestContext, _ terms: FetchOptions, _ session: FetchSession?,
         isCurrent: Bool
     ) {
         let core = context.core
@@ -61,7 +61,8 @@ final class FetchResponder {
     /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A
     /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
     private func respondWithNothing(
-        to context: RequestContext, _ terms: FetchTerms, _ session: FetchSession?, pausing milliseconds: Int64
+        to context: RequestContext, _ terms: FetchOptions, _ session: FetchSession?,
+        pausing milliseconds: Int64
     ) {
         if let session, !terms.isIncremental { context.broker.fetchSessions.remove(session.id) }
         let id = terms.isIncremental ? session?.id ?? 0 : 0

@@ -24,8 +24,8 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     var request = FlatProduceRequest()
     /// Nil between requests.
     private var current: RequestContext?
-    private var terms = ProduceTerms()
-    private var groups = ProduceGroups()
+    private var terms = ProduceOptions()
+    private var groups = ProduceLaneBatches()
     private var pendingGroupCount = 0
     private var timer: TimerID?
     private var isAnswered = false
@@ -41,7 +41,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     func start(_ context: RequestContext, _ frame: BufferSlice, acks: RequiredAcks) {
         current = context
         isAnswered = false
-        terms = ProduceTerms(
+        terms = ProduceOptions(
             acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
             transactionalID: request.transactionalID ?? "",
             isStreamed: context.byteCount >= StreamDelay.requestByteCount
@@ -87,12 +87,12 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return ProduceAnswer(.invalidTopicException, "the topic is written by the broker only")
     }
 
-    private func group(of partition: TopicPartition) -> ProduceGroup {
+    private func group(of partition: TopicPartition) -> ProduceLaneBatch {
         let lane = broker.placement.lane(of: partition)
         for group in groups where group.owner.index == lane { return group }
         let group =
             broker.memory.produceGroups[lane].take()
-            ?? ProduceGroup(home: broker, owner: broker.siblings.all[lane])
+            ?? ProduceLaneBatch(home: broker, owner: broker.siblings.all[lane])
         group.begin(self, terms)
         groups.add(group)
         pendingGroupCount += 1
@@ -108,7 +108,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     // MARK: Answers of the lanes
 
     /// The group has an answer for each of its parts, or its lane has ended.
-    func finish(_ group: ProduceGroup) {
+    func finish(_ group: ProduceLaneBatch) {
         if isAnswered { return }
         group.isFinished = true
         pendingGroupCount -= 1
@@ -142,7 +142,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
 
     /// Leaves all objects to later requests, unless time was up: other lanes may still work with them then.
     private func retire(_ context: RequestContext) {
-        let used = exchange(&groups, with: ProduceGroups())
+        let used = exchange(&groups, with: ProduceLaneBatches())
         if pendingGroupCount > 0 { return }
         for group in used { group.retire() }
         current = nil
@@ -236,15 +236,15 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
 }
 
 /// The groups of one request, linked to each other, which needs no memory of its own.
-private struct ProduceGroups: Sequence, IteratorProtocol {
-    private var first: ProduceGroup?
+private struct ProduceLaneBatches: Sequence, IteratorProtocol {
+    private var first: ProduceLaneBatch?
 
-    mutating func add(_ group: ProduceGroup) {
+    mutating func add(_ group: ProduceLaneBatch) {
         group.next = first
         first = group
     }
 
-    mutating func next() -> ProduceGroup? {
+    mutating func next() -> ProduceLaneBatch? {
         defer { first = first?.next }
         return first
     }
@@ -256,7 +256,7 @@ private struct ProduceWaits {
     private var storeTime: UInt64?
 
     /// Nil if time was up before all groups had an answer.
-    init?(_ groups: ProduceGroups, arrival: UInt64) {
+    init?(_ groups: ProduceLaneBatches, arrival: UInt64) {
         start = arrival
         for group in groups {
             if !group.isFinished { return nil }

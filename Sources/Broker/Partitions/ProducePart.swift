@@ -6,7 +6,7 @@ internal import Replication
 internal import SystemIO
 
 /// How a produce request appends, whatever the partition.
-struct ProduceTerms: Sendable {
+struct ProduceOptions: Sendable {
     var acks = RequiredAcks.all
     var version: Int16 = 0
     var timeoutMilliseconds: Int64 = 0

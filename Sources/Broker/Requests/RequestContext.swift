@@ -91,7 +91,7 @@ final class RequestContext: @unchecked Sendable {
 
     /// Has this node's controller decide a command for the request, see `ControllerAccess.submit`.
     func submit<Command: ControllerCommand>(
-        _ command: Command, _ terms: CommandTerms<Command> = CommandTerms(),
+        _ command: Command, _ terms: ControllerCommandOptions<Command> = ControllerCommandOptions(),
         completion: @escaping @Sendable (CommandAnswer<Command.Outcome>) -> Void
     ) {
         broker.controller.submit(command, terms, for: caller, on: core.lane, completion: completion)

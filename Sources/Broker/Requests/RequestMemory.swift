@@ -20,8 +20,8 @@ final class RequestMemory {
     var fetchOperations = Spares<FetchOperation>(byteCount: RequestMemory.byteCount)
     var fetchItems = Spares<FetchItem>(byteCount: RequestMemory.byteCount)
     /// By the index of the lane that owns their partitions.
-    var produceGroups: ContiguousArray<Spares<ProduceGroup>>
-    var fetchGroups: ContiguousArray<Spares<FetchGroup>>
+    var produceGroups: ContiguousArray<Spares<ProduceLaneBatch>>
+    var fetchGroups: ContiguousArray<Spares<FetchLaneBatch>>
 
     init(laneCount: Int) {
         let share = 2 * Self.byteCount / laneCount

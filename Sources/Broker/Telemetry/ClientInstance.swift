@@ -8,13 +8,13 @@ internal import Settings
 /// neither a lock nor a limit.
 final class ClientInstance {
     /// What the client is asked to push.
-    struct Terms {
+    struct Options {
         var metrics: [String] = []
         var milliseconds = ClientMetricsSettings.interval.defaultValue
     }
 
     let id: UniqueID
-    let terms: Terms
+    let terms: Options
     /// Of the lane's subscriptions, from which the terms were derived.
     let subscriptionVersion: Int
     /// Changes with the terms, and is the same on all brokers: a client may push to any of them.
@@ -25,7 +25,7 @@ final class ClientInstance {
     private var mustAskAgain = false
     private var hasTerminated = false
 
-    init(_ id: UniqueID, _ terms: Terms, subscriptionVersion: Int) {
+    init(_ id: UniqueID, _ terms: Options, subscriptionVersion: Int) {
         self.id = id
         self.terms = terms
         self.subscriptionVersion = subscriptionVersion

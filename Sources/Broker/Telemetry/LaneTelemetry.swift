@@ -46,8 +46,8 @@ final class LaneTelemetry {
     }
 
     /// The metrics of all subscriptions that match a client, at the shortest of their intervals.
-    func terms(for client: [String: String]) -> ClientInstance.Terms {
-        var terms = ClientInstance.Terms()
+    func terms(for client: [String: String]) -> ClientInstance.Options {
+        var terms = ClientInstance.Options()
         for index in subscriptions.indices where subscriptions[index].matches(client) {
             terms.metrics += subscriptions[index].metrics
             terms.milliseconds = min(terms.milliseconds, subscriptions[index].milliseconds)

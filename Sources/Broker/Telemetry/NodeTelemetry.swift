@@ -1,4 +1,5 @@
 internal import Base
+internal import OpenTelemetry
 internal import RecordFormat
 internal import Settings
 internal import Synchronization

@@ -1,5 +1,5 @@
-internal import Security
 internal import Settings
+internal import WebClient
 
 /// The address of an OpenTelemetry collector, and what each request to it has.
 struct OTLPEndpoint: Sendable {
@@ -36,8 +36,7 @@ struct OTLPEndpoint: Sendable {
     }
 
     /// Posts an export request, and waits for the response.
-    func post(_ content: [UInt8], to path: String, milliseconds: Int) throws(TokenError) -> WebRequest.Answer
-    {
+    func post(_ content: [UInt8], to path: String, milliseconds: Int) throws(WebError) -> WebRequest.Answer {
         var request = WebRequest(url: url + path)
         request.headers = headers
         request.content = content

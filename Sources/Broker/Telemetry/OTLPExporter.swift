@@ -1,7 +1,9 @@
 internal import Base
+internal import OpenTelemetry
 internal import RecordFormat
 internal import Security
 internal import SystemIO
+internal import WebClient
 
 /// The kinds of exported data. Each has a queue of its own, so that it cannot displace the others.
 enum OTLPSignal: Int, CaseIterable {

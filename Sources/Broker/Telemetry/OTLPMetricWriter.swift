@@ -1,4 +1,5 @@
 internal import Base
+internal import OpenTelemetry
 internal import RecordFormat
 
 /// Writes metrics as the `Metric` fields of OpenTelemetry's `ScopeMetrics`, with the field numbers of

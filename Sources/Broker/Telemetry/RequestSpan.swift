@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import OpenTelemetry
 internal import RecordFormat
 internal import Security
 internal import SystemIO

@@ -122,7 +122,7 @@ struct ConsumerGroupDraft {
 
     /// Looks up the topics that members read.
     /// - Returns: whether they are others than before, or have more partitions.
-    mutating func updateTopics(_ surroundings: any GroupSurroundings) -> Bool {
+    mutating func updateTopics(_ surroundings: any GroupEnvironment) -> Bool {
         var names = NameSet(nameCounts.keys)
         for pattern in patternCounts.keys { names.formUnion(patterns[pattern] ?? []) }
         var next: NameDictionary<GroupTopic> = [:]

@@ -29,7 +29,7 @@ public struct OwnGroupSettings: Hashable, Sendable {
 
 /// The cluster as coordinators see it: an input of the state machine, like time. Whoever changes it tells the
 /// machine: `GroupMachine.topicsChanged`.
-public protocol GroupSurroundings: AnyObject {
+public protocol GroupEnvironment: AnyObject {
     /// Grows with every change; written down beside what a regular expression stood for.
     var version: Int64 { get }
     func topic(named name: String) -> GroupTopic?
@@ -41,12 +41,12 @@ public protocol GroupSurroundings: AnyObject {
     func noteRebalance()
 }
 
-extension GroupSurroundings {
+extension GroupEnvironment {
     public func noteRebalance() {}
 }
 
 /// Nothing there.
-final class NoSurroundings: GroupSurroundings {
+final class EmptyGroupEnvironment: GroupEnvironment {
     let version: Int64 = 0
     let topicNames: [String] = []
 

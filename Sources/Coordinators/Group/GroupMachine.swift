@@ -20,7 +20,7 @@ public final class GroupMachine: CoordinatorMachine {
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
     /// Members of consumer groups that have been told twice what they have.
     var toldTwice: Set<MemberKey> = []
-    let surroundings: any GroupSurroundings
+    let surroundings: any GroupEnvironment
     var offsets = OffsetTable()
     private(set) var deadlines = DeadlineQueue<GroupTimer>()
     private var nextSerial: UInt64 = 0
@@ -28,9 +28,9 @@ public final class GroupMachine: CoordinatorMachine {
     var unswept: [String] = []
 
     /// - Parameter surroundings: nil for a cluster without topics.
-    public init(_ settings: GroupSettings, surroundings: (any GroupSurroundings)? = nil) {
+    public init(_ settings: GroupSettings, surroundings: (any GroupEnvironment)? = nil) {
         self.settings = settings
-        self.surroundings = surroundings ?? NoSurroundings()
+        self.surroundings = surroundings ?? EmptyGroupEnvironment()
     }
 
     /// How many groups there are.

@@ -12,6 +12,7 @@
 internal import Base
 public import RecordFormat
 public import SystemIO
+internal import TextFormats
 
 /// Whose log directory this is.
 public struct MetaProperties: Hashable, Sendable {

@@ -4,7 +4,7 @@ internal import RecordFormat
 public import Security
 
 /// How long delegation tokens last, from the settings `delegation.token.*`.
-public struct DelegationTokenTerms: Hashable, Sendable {
+public struct DelegationTokenOptions: Hashable, Sendable {
     /// `max.lifetime.ms`: after that a token cannot be renewed.
     public var maximumMilliseconds: Int64
     /// `expiry.time.ms`: how long a token is valid without being renewed.
@@ -52,11 +52,11 @@ public struct CreateDelegationToken: ControllerCommand {
     public var renewers: [Principal]
     /// How long it may last at most; 0 or less: as long as the terms allow.
     public var milliseconds: Int64
-    public var terms: DelegationTokenTerms
+    public var terms: DelegationTokenOptions
 
     public init(
         owner: Principal, requester: Principal, renewers: [Principal], milliseconds: Int64,
-        terms: DelegationTokenTerms
+        terms: DelegationTokenOptions
     ) {
         self.owner = owner
         self.requester = requester
@@ -71,7 +71,7 @@ public struct CreateDelegationToken: ControllerCommand {
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<DelegationTokenRecord> {
-        try DelegationTokenTerms.check(image)
+        try DelegationTokenOptions.check(image)
         try context.checkCount(renewers.count)
         guard image.credentials.delegationTokenCount < Self.maximumCount else {
             throw CommandRefusal(
@@ -97,7 +97,7 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
     /// What the user wants.
     public enum Change: Hashable, Sendable {
         /// Lets it last so much longer from now on; 0 or less: as long as the terms say.
-        case renew(milliseconds: Int64, DelegationTokenTerms)
+        case renew(milliseconds: Int64, DelegationTokenOptions)
         /// Has it end so much later than now; less than 0: removes it.
         case expire(milliseconds: Int64)
     }
@@ -117,7 +117,7 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Int64> {
-        try DelegationTokenTerms.check(image)
+        try DelegationTokenOptions.check(image)
         let now = context.now.rawValue
         guard let token = image.credentials.delegationToken(tokenID) else {
             throw CommandRefusal(.delegationTokenNotFound, "there is no such delegation token")

@@ -9,10 +9,10 @@
 //
 // It has no checksum, and is replaced as a whole. It cannot be rebuilt: a voter without it could vote twice.
 
-internal import Base
 public import LogStorage
 public import RecordFormat
 public import SystemIO
+internal import TextFormats
 
 /// What a voter has promised.
 public struct QuorumState: Hashable, Sendable {

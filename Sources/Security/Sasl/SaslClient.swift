@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// The client's side of a SASL mechanism: makes the tokens of one login.
 public protocol SaslClient: Sendable {

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 // The four messages of SCRAM (RFC 5802, section 7), text with commas between attributes:
 //

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// SCRAM-SHA-256 and SCRAM-SHA-512, the server's side.
 ///

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// A signed token in its compact form (RFC 7515, RFC 7519): three parts in Base64 with dots between them,
 ///

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// The public keys of a token issuer, as a JSON Web Key Set (RFC 7517): `{"keys": [{"kty": "RSA", ...}]}`.
 public struct KeySet: Sendable {

@@ -1,3 +1,5 @@
+internal import WebClient
+
 /// Where a key set or a token is, as Kafka's settings name it: `file:///PATH`, `http://...` or `https://...`.
 public enum TokenAddress: Hashable, Sendable {
     case file(String)
@@ -24,7 +26,7 @@ public enum TokenAddress: Hashable, Sendable {
         case .web(let url):
             var request = WebRequest(url: url)
             request.authorities = authorities
-            let answer = try request.send()
+            let answer = try request.sendToIssuer()
             guard answer.status == 200 else {
                 throw TokenError("\(url) answers with status \(answer.status)")
             }
@@ -46,5 +48,12 @@ extension KeySetCache {
         self.init(refreshMilliseconds: refreshMilliseconds, pauseMilliseconds: pauseMilliseconds) {
             () throws(TokenError) in try address.readKeys(authorities: authorities)
         }
+    }
+}
+
+extension WebRequest {
+    /// Sends the request and waits for the response. A failure becomes the reason why there is no token.
+    func sendToIssuer() throws(TokenError) -> Answer {
+        do { return try send() } catch { throw TokenError(error.description) }
     }
 }

@@ -1,4 +1,4 @@
-internal import Base
+internal import TextFormats
 
 /// Why a token is not accepted, for this side's log and for the client.
 public struct TokenRefusal: Error, Hashable, Sendable, CustomStringConvertible {

@@ -1,5 +1,7 @@
 internal import Base
 internal import SystemIO
+internal import TextFormats
+internal import WebClient
 
 /// Where this process has the tokens from with which it authenticates at other nodes. Any thread.
 public final class TokenSource: Sendable, CustomStringConvertible {
@@ -86,12 +88,13 @@ public final class TokenSource: Sendable, CustomStringConvertible {
     private func fetch(_ endpoint: Endpoint, now: Int64) throws(TokenError) -> Kept {
         let escape = endpoint.isEscaped ? Self.escaped : { $0 }
         var request = WebRequest(url: endpoint.url)
-        request.credentials = (escape(endpoint.clientID), escape(endpoint.clientSecret))
+        let credentials = "\(escape(endpoint.clientID)):\(escape(endpoint.clientSecret))"
+        request.headers.append("Authorization: Basic " + Base64.text(Array(credentials.utf8)))
         let form =
             "grant_type=client_credentials" + (endpoint.scope.map { "&scope=" + Self.escaped($0) } ?? "")
         request.content = Array(form.utf8)
         request.authorities = endpoint.authorities
-        let answer = try request.send()
+        let answer = try request.sendToIssuer()
         let json = JSONValue(parsing: answer.body)
         guard (200...201).contains(answer.status), let token = json?["access_token"]?.text else {
             // Such errors have no secrets (RFC 6749, section 5.2).

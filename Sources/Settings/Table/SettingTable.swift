@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// All settings by their names.
 public enum SettingTable {

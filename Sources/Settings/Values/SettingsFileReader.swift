@@ -1,4 +1,5 @@
 internal import Base
+internal import TextFormats
 
 /// Reads a broker's file as Kafka does: the last of several lines for one key counts, and keys that are not
 /// known are left out with a warning.

@@ -17,7 +17,7 @@ internal import Glibc
 /// cannot overflow.
 public final class RingAppendQueue: AppendQueue {
     /// How the bytes of a write get into the page cache.
-    public enum WriteRoad: Sendable {
+    public enum WriteMethod: Sendable {
         /// By a kernel worker, linked to the sync: the lane never blocks in a write.
         case linked
         /// By the lane itself, when it submits: less CPU for buffered files.
@@ -29,7 +29,7 @@ public final class RingAppendQueue: AppendQueue {
     public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty || ring.hasCompletions }
 
     let ring: SubmissionRing
-    private let road: WriteRoad
+    private let road: WriteMethod
     private let requests = AppendRequestPool(givesVectors: true)
     /// Subscripts of requests that the kernel has not been asked for.
     private var backlog = Backlog<Int>()
@@ -46,7 +46,7 @@ public final class RingAppendQueue: AppendQueue {
     ///   - entries: requests handed over at once; more wait for the next batch.
     ///   - road: how writes are made.
     /// - Throws: when the kernel refuses a ring.
-    public init(entries: Int = 256, road: WriteRoad = .linked) throws(IOError) {
+    public init(entries: Int = 256, road: WriteMethod = .linked) throws(IOError) {
         ring = try SubmissionRing(entries: max(entries, 8))
         self.road = road
         completions = .allocate(capacity: SubmissionRing.drainBatch)

@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import CommandLineKit
 import LogStorage
 
 /// `dmq-bench broker`: dmq's server and a server in C, as children of this program, under the same load.

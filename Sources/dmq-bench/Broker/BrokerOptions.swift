@@ -1,6 +1,7 @@
-import Base
 import CBaseline
+internal import CommandLineKit
 import LogStorage
+internal import TextFormats
 
 /// The options of `dmq-bench broker`, read.
 struct BrokerOptions: Equatable {

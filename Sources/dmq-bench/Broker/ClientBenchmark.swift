@@ -1,6 +1,6 @@
-import Base
 import CBaseline
 import LogStorage
+internal import TextFormats
 
 /// dmq's own client as the load, synced and beside the page cache: what a program with a real client sees of
 /// the syncs. The client costs more than the server, and so decides how fast it goes, if the disk keeps up.

@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import TextFormats
 
 /// One consumer that reads all partitions from their beginning, out of the page cache.
 final class ConsumeBenchmark: KeptServersBenchmark, Benchmark {

@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import TextFormats
 
 /// Many producers that send single records, each the next when the last one was acknowledged, and consumers
 /// at the tail.

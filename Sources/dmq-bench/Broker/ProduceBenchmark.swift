@@ -1,5 +1,5 @@
-import Base
 import CBaseline
+internal import TextFormats
 
 /// One producer that sends large batches as fast as they are acknowledged.
 final class ProduceBenchmark: BrokerBenchmark, Benchmark {

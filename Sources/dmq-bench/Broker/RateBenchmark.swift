@@ -1,5 +1,6 @@
 import Base
 import CBaseline
+internal import TextFormats
 
 /// Single records at a rate, each due at a moment that does not depend on the others.
 final class RateBenchmark: KeptServersBenchmark, Benchmark {

@@ -2,6 +2,7 @@ import Base
 import CBaseline
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// A server that starts, and then has nothing to do.
 final class StartBenchmark: BrokerBenchmark, Benchmark {

@@ -1,5 +1,6 @@
 import Base
 import CBaseline
+internal import TextFormats
 
 /// Many partitions with replicas on three nodes, beside few: what they cost while nothing happens, and how
 /// long it takes until other nodes lead them when their leader is killed.

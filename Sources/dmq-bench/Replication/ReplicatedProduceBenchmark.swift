@@ -1,4 +1,4 @@
-import Base
+internal import TextFormats
 
 /// Large batches, as fast as they are acknowledged.
 final class ReplicatedProduceBenchmark: ReplicationBenchmark, Benchmark {

@@ -1,4 +1,5 @@
 import Base
+internal import TextFormats
 
 /// Single records at a rate: how long acknowledgements take.
 final class ReplicatedRateBenchmark: ReplicationBenchmark, Benchmark {

@@ -1,4 +1,5 @@
-import Base
+internal import CommandLineKit
+internal import TextFormats
 
 /// `dmq-bench broker requests`: what a request costs the server in user space. Other load on the machine
 /// changes nothing about it.

@@ -1,7 +1,9 @@
 import Base
 import CBaseline
+internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq-bench tls`: what encryption costs a broker.
 struct TLSCommand {

@@ -1,7 +1,9 @@
 import Base
 import CAllocationCounter
+internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq-bench client`: the loops of an ordinary program with the Swift client, which tools/bench-client
 /// compares with librdkafka. Unlike `dmq-bench produce` and `consume` they measure nothing for each record.

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 
 /// The options with which `dmq-bench` reaches a running cluster.

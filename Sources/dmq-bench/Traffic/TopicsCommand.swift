@@ -1,6 +1,8 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq-bench topics`: measures who decides about a cluster's metadata, from outside.
 struct TopicsCommand {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 
 /// `dmq-bench produce|consume|end-to-end|mixed`: measures a broker from outside, ours or another.

@@ -1,4 +1,5 @@
 import Base
+internal import TextFormats
 
 /// What was measured.
 struct TrafficResult: Sendable {

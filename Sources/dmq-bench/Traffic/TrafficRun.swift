@@ -3,6 +3,7 @@ import CBaseline
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// One measurement of a broker.
 final class TrafficRun {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import Security
 
 /// The user, operation and resource of a `dmq acl` command.

@@ -1,6 +1,8 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import Security
+internal import TextFormats
 
 /// `dmq acl`: shows, changes and explains what clients may do.
 enum AclCommand {

@@ -1,6 +1,7 @@
-import Base
+internal import CommandLineKit
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// `dmq restore --check`: reads a whole backup and verifies all checksums and counts.
 enum BackupCheck {

@@ -2,6 +2,7 @@ import Base
 import DMQClient
 import RecordFormat
 import Security
+internal import TextFormats
 
 /// Everything in a backup but the records, and how far these were copied. docs/backup.md describes its file.
 struct BackupContent {

@@ -1,6 +1,6 @@
-import Base
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// The folder of a backup:
 ///

@@ -1,5 +1,5 @@
-import Base
 import SystemIO
+internal import TextFormats
 
 /// The progress of a backup or restore: one line that changes on a terminal, or a line each minute for logs.
 struct CopyProgress {

@@ -1,5 +1,6 @@
 import Base
 import Broker
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO

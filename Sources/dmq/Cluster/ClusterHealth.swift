@@ -3,6 +3,7 @@ import Broker
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// The problems that `dmq cluster health` finds.
 struct ClusterHealth {

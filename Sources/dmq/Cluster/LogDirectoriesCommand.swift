@@ -1,6 +1,7 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq log-dirs`: the log directories of brokers with their sizes.
 enum LogDirectoriesCommand {

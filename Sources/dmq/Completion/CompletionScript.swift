@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 
 /// The completion scripts, generated from the description of the commands.
 struct CompletionScript {

@@ -1,5 +1,6 @@
-import Base
+internal import CommandLineKit
 import RecordFormat
+internal import TextFormats
 
 /// The format in which `dmq consume` prints records: text with kcat's placeholders.
 struct RecordFormatter {

@@ -1,7 +1,7 @@
-import Base
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// Prints fetched records on the standard output, up to `--count`.
 final class RecordPrinter {

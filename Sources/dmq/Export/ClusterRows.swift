@@ -1,8 +1,10 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import Security
 import SystemIO
+internal import TextFormats
 
 /// The rows of all tables of an export, read from a running cluster.
 struct ClusterRows {

@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO

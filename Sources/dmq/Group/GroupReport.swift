@@ -1,7 +1,9 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// `dmq group describe`.
 struct GroupReport {

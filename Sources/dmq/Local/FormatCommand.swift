@@ -1,5 +1,6 @@
 import Base
 import Broker
+internal import CommandLineKit
 import RecordFormat
 import Settings
 import SystemIO

@@ -1,5 +1,6 @@
-import Base
+internal import CommandLineKit
 import SystemIO
+internal import TextFormats
 
 /// A cluster of this machine that `dmq up` runs, as a file in its folder describes it to other commands.
 struct LocalCluster {

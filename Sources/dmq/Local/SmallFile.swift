@@ -1,5 +1,5 @@
-import Base
 import SystemIO
+internal import TextFormats
 
 /// Small files, read and written as a whole.
 enum SmallFile {

@@ -1,5 +1,6 @@
 import Base
 import Settings
+internal import TextFormats
 
 /// A cluster as a JSON file describes it, the same file for all nodes:
 ///

@@ -1,4 +1,5 @@
 import Base
+internal import CommandLineKit
 
 /// The manual pages of `dmq` for man(1), generated from the same descriptions as the help texts: `dmq.1`, and
 /// one page for each command, with its subcommands as sections.

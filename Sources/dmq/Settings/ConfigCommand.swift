@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 @_spi(Commands) import DMQClient
 import SystemIO
 

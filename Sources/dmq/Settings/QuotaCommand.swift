@@ -1,6 +1,8 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import Settings
+internal import TextFormats
 
 /// `dmq quota`: shows and changes the quotas of clients.
 enum QuotaCommand {

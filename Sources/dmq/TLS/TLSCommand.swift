@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import SystemIO
 
 /// `dmq tls`: certificates for tests and first steps with TLS.

@@ -1,6 +1,8 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import Security
+internal import TextFormats
 
 /// `dmq token`: delegation tokens, with which programs log in on behalf of a user.
 enum TokenCommand {

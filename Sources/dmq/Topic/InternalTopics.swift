@@ -1,4 +1,4 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 
 /// Keeps commands from destroying the topics in which Kafka and dmq store their own state.

@@ -1,6 +1,7 @@
 import Base
 import DMQClient
 import RecordFormat
+internal import TextFormats
 
 /// How well a partition is replicated, for `dmq topic describe` and `dmq cluster health`.
 struct ReplicaState {

@@ -1,7 +1,9 @@
 import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// `dmq transactions find-hanging`: finds transactions that are open on a partition, but unknown to their
 /// coordinator, which therefore will never end them.

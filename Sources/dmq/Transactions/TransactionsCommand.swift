@@ -1,7 +1,8 @@
-import Base
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO
+internal import TextFormats
 
 /// `dmq transactions`: shows transactions, finds those that hang, and ends them.
 enum TransactionsCommand {

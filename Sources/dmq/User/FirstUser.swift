@@ -1,5 +1,6 @@
-import Base
+internal import CommandLineKit
 import Security
+internal import TextFormats
 
 /// The users of `dmq cluster format --add-scram`, written as for Kafka's kafka-storage.sh:
 /// `SCRAM-SHA-256=[name=alice,password=wonder,iterations=8192]`. Without a password it is asked for.

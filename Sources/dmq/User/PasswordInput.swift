@@ -1,5 +1,6 @@
-import Base
+internal import CommandLineKit
 import SystemIO
+internal import TextFormats
 
 /// Reads passwords, which are never on a command line: other users of the machine could see them there.
 enum PasswordInput {

@@ -1,6 +1,6 @@
-import Base
 import KafkaProtocol
 import Testing
+import TextFormats
 
 @Suite("Sessions that last for centuries")
 struct ExtremeLoginTests {

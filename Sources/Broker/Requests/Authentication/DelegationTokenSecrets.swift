@@ -2,6 +2,7 @@ internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import Security
+internal import TextFormats
 
 /// The secrets of delegation tokens, which the metadata does not have: each is the HMAC of the token's ID
 /// with the key that all nodes share (`delegation.token.secret.key`). Any thread.

@@ -1,7 +1,7 @@
 internal import RaftController
 
 /// The conditions under which a client's request has the controller decide a command.
-struct CommandTerms<Command: ControllerCommand>: Sendable {
+struct ControllerCommandOptions<Command: ControllerCommand>: Sendable {
     /// See `CommandWait`.
     var timeoutMilliseconds: Int64?
     /// Set for commands that count against `controller_mutation_rate` (KIP-599).
@@ -11,19 +11,19 @@ struct CommandTerms<Command: ControllerCommand>: Sendable {
     init(timeoutMilliseconds: Int64? = nil) { self.timeoutMilliseconds = timeoutMilliseconds }
 }
 
-extension CommandTerms {
+extension ControllerCommandOptions {
     /// - Parameter timeoutMilliseconds: of the request; 0 or less waits for the commit.
     init(timeoutMilliseconds: Int32) {
         self.init(timeoutMilliseconds: timeoutMilliseconds > 0 ? Int64(timeoutMilliseconds) : nil)
     }
 }
 
-extension CommandTerms where Command: MutatingCommand {
+extension ControllerCommandOptions where Command: MutatingCommand {
     /// Counts the command against the client's quota for creating and deleting partitions.
     ///
     /// - Parameter isStrict: refuses what exceeds the quota; otherwise it is done, and the client paused.
-    static func counted(isStrict: Bool, timeoutMilliseconds: Int64?) -> CommandTerms {
-        var terms = CommandTerms(timeoutMilliseconds: timeoutMilliseconds)
+    static func counted(isStrict: Bool, timeoutMilliseconds: Int64?) -> ControllerCommandOptions {
+        var terms = ControllerCommandOptions(timeoutMilliseconds: timeoutMilliseconds)
         terms.charge = MutationCharge(isStrict: isStrict)
         return terms
     }

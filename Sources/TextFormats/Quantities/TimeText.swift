@@ -1,3 +1,5 @@
+internal import Base
+
 /// Points in time as people type or copy them, in milliseconds since 1970:
 ///
 ///     1700000000000                        milliseconds; @1700000000 has seconds

@@ -7,7 +7,7 @@ internal import Replication
 internal import SystemIO
 
 /// The parts of a produce request that belong to one lane: appended there, and waited for there.
-final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
+final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     // @unchecked: goes to the owner's lane with `start` and comes back with `ProduceOperation.finish`;
     // between the two only the owner's lane touches it, but for what is the operation's. That lane must not
     // touch it after `report`: it may serve the next request by then.
@@ -19,10 +19,10 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     private let home: BrokerLane
     let owner: BrokerLane
     /// The operation's: its group for another lane.
-    var next: ProduceGroup?
+    var next: ProduceLaneBatch?
     /// Nil between requests.
     private var operation: ProduceOperation?
-    private var terms = ProduceTerms()
+    private var terms = ProduceOptions()
     /// In the order of the request.
     private var parts: [ProducePart] = []
     private var waitingCount = 0
@@ -42,7 +42,7 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
     }
 
     /// Takes the parts of a request from now on.
-    func begin(_ operation: ProduceOperation, _ terms: ProduceTerms) {
+    func begin(_ operation: ProduceOperation, _ terms: ProduceOptions) {
         self.operation = operation
         self.terms = terms
         nextAnswer = 0
@@ -75,14 +75,14 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
         }
         // What the coordinator of a transaction is asked takes its time.
         let isShort = terms.transactionalID.isEmpty
-        if owner.core.lane.submit(from: home.core.lane, mayVisit: isShort, { [self] in runAway() }) {
+        if owner.core.lane.submit(from: home.core.lane, mayVisit: isShort, { [self] in runOnOwner() }) {
             return true
         }
         for index in parts.indices { parts[index].take(ProduceAnswer(.notLeaderOrFollower)) }
         return false
     }
 
-    private func runAway() {
+    private func runOnOwner() {
         owner.logLane.isQueueAway = owner.core.lane.isVisited
         owner.quotas.count(for: operation?.context.caller, run)
     }
@@ -119,7 +119,7 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
                 return parts[index].take(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
             if terms.isStreamed { owner.pacer.noteStreamedAppend() }
-            try append(records, index, leader, AppendTerms(mayDelaySync: terms.isStreamed))
+            try append(records, index, leader, AppendOptions(mayDelaySync: terms.isStreamed))
         } catch {
             fail(index, error, records)
         }
@@ -137,10 +137,10 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
         "zstd needs version 7 of Produce; update the client, or use another codec"
 
     private func append(
-        _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendTerms: AppendTerms
+        _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendOptions: AppendOptions
     ) throws(ReplicaError) {
         let appended = try leader.append(
-            records, acks: terms.acks, terms: appendTerms, waiter: self, part: index)
+            records, acks: terms.acks, terms: appendOptions, waiter: self, part: index)
         parts[index].take(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
@@ -200,7 +200,7 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
             partition: partition, transactionalID: terms.transactionalID,
             producer: CoordinatorProducer(id: header.producerID, epoch: header.producerEpoch),
             sequence: header.baseSequence,
-            speech: TransactionSpeech(produceVersion: terms.version))
+            speech: TransactionVersion(produceVersion: terms.version))
         waitingCount += 1
         owner.verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
@@ -212,7 +212,7 @@ final class ProduceGroup: ProduceWaiter, @unchecked Sendable {
                 do throws(ReplicaError) {
                     try self.append(
                         records, index, try owner.core.leader(of: partition),
-                        AppendTerms(verification: requirement))
+                        AppendOptions(verification: requirement))
                 } catch {
                     fail(index, error, records)
                 }

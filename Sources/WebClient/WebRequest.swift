@@ -1,11 +1,8 @@
-internal import Base
 internal import CCurl
 
 /// A request to the web server of a token issuer or a collector, with libcurl.
 public struct WebRequest: Sendable {
     let url: String
-    /// User and password for HTTP Basic, as they are sent.
-    var credentials: (user: String, password: String)?
     /// Whole lines, without control characters.
     public var headers = ["Accept: application/json"]
     /// For POST, a form unless a header names another type; nil: GET.
@@ -25,17 +22,16 @@ public struct WebRequest: Sendable {
         public let retrySeconds: Int
     }
 
+    /// Responses are key sets, tokens and status reports, which are far smaller.
+    public static let maximumBodyByteCount = 1 << 20
+
     private static let isReady = dmq_web_begin() != 0
 
     /// Waits for the answer: not for lanes.
-    /// - Throws: why there is none, or none that fits `KeySet.maximumByteCount`.
-    public func send() throws(TokenError) -> Answer {
-        if !Self.isReady { throw TokenError("\(url): libcurl is missing; install the package libcurl4") }
-        var body = [UInt8](repeating: 0, count: KeySet.maximumByteCount)
-        var headers = headers
-        if let (user, password) = credentials {
-            headers.append("Authorization: Basic " + Base64.text(Array("\(user):\(password)".utf8)))
-        }
+    /// - Throws: why there is none, or none that fits `maximumBodyByteCount`.
+    public func send() throws(WebError) -> Answer {
+        if !Self.isReady { throw WebError("\(url): libcurl is missing; install the package libcurl4") }
+        var body = [UInt8](repeating: 0, count: Self.maximumBodyByteCount)
         var answer = dmq_web_answer()
         let code = dmq_web_ask(
             url, headers.map { $0 + "\0" }.joined(), content, content?.count ?? 0, authorities,
@@ -44,10 +40,18 @@ public struct WebRequest: Sendable {
             let reason =
                 code == CURLE_WRITE_ERROR
                 ? "the answer has more than \(body.count) bytes" : String(cString: dmq_web_error(code))
-            throw TokenError("\(url): \(reason)")
+            throw WebError("\(url): \(reason)")
         }
         return Answer(
             status: answer.status, body: Array(body.prefix(answer.count)),
             retrySeconds: Int(answer.retry_seconds))
     }
+}
+
+/// Why a request has no response.
+public struct WebError: Error, Hashable, Sendable, CustomStringConvertible {
+    /// The URL and the cause.
+    public let description: String
+
+    init(_ description: String) { self.description = description }
 }

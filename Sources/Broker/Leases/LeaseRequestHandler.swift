@@ -7,7 +7,7 @@ internal import RaftController
 ///
 /// The answer NOT_CONTROLLER means that nothing was done, or that it may be asked for again: another node
 /// decides.
-struct CoordinationDesk {
+struct LeaseRequestHandler {
     let controller: Controller
     let respond: (CoordinateResponse) -> Void
 

@@ -1,3 +1,5 @@
+internal import Base
+
 // Text of the kind that Java's Properties class reads and writes, one `key=value` a line:
 //
 //   - lines end with LF, CR or CR LF; a line that ends with an odd number of backslashes goes on in the next

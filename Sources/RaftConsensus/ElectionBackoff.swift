@@ -5,7 +5,7 @@ internal import Base
 /// Epochs that follow each other quickly and bring nothing but their leaders are no sign of leaders that
 /// fail, but of machines, disks or a network that are slower than the time-outs, and each election adds to
 /// their load. From the third such epoch in a row on the time-outs double with each, until one lasts.
-struct Patience: Hashable, Sendable {
+struct ElectionBackoff: Hashable, Sendable {
     /// Epochs in a row that were short and idle.
     private var shortCount = 0
     /// Nil before the first that this process has seen.

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Writes JSON (RFC 8259), one value after the other, without Foundation.
 ///
 /// ```

@@ -1,3 +1,6 @@
+internal import Base
+internal import TextFormats
+
 /// Why a command line was refused. The exit status of a command that gets one is
 /// `CommandLineError.exitStatus`.
 public enum CommandLineError: Error, Equatable, CustomStringConvertible {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Why text is not the number, size, length of time or time that it should be.
 ///
 /// The description completes a sentence that names an option or setting and quotes the text: `--timeout

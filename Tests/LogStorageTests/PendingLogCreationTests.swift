@@ -8,7 +8,7 @@ import Testing
 
 /// What is durable of a log that was just made, and when.
 @Suite("A log that has never held a record")
-struct LogBirthTests {
+struct PendingLogCreationTests {
     private let topicID = TopicID(UniqueID(high: 7, low: 8))
 
     private final class Node {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Numbers as text for people.
 public enum DecimalText {
     /// The value rounded to `fractionDigits` (0 ... 9) places after the point. Beyond 10^15 in scientific

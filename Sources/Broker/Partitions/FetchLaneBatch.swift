@@ -24,7 +24,7 @@ struct FetchYield {
 
 /// The partitions of a fetch that belong to one lane: read there, and waiting there for more.
 /// Serves one fetch after the other, see `RequestMemory`.
-final class FetchGroup: FetchWaiter, @unchecked Sendable {
+final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     // @unchecked: the owner's lane has it from `read` until it reports, and the connection's between reads.
     // `watched` is always the owner's, which partitions call at any time; `firstPart` is atomic for that.
 
@@ -38,7 +38,7 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
     let laneIndex: Int
     /// Nil between fetches.
     private var operation: FetchOperation?
-    private var terms = FetchTerms()
+    private var terms = FetchOptions()
     private var items: [FetchItem] = []
     /// What the request says about a follower's log holds for the first read of its fetch only.
     private var isFirstRead = false
@@ -61,7 +61,7 @@ final class FetchGroup: FetchWaiter, @unchecked Sendable {
     // MARK: On the connection's lane
 
     /// Takes the partitions of a fetch from now on.
-    func begin(_ operation: FetchOperation, _ terms: FetchTerms, isFirstRead: Bool) {
+    func begin(_ operation: FetchOperation, _ terms: FetchOptions, isFirstRead: Bool) {
         self.operation = operation
         self.terms = terms
         self.isFirstRead = isFirstRead

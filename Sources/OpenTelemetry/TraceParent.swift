@@ -1,3 +1,5 @@
+public import RecordFormat
+
 // The `traceparent` header of W3C Trace Context has lowercase hexadecimal digits:
 //
 //     position  length  field

@@ -4,7 +4,7 @@ internal import RecordFormat
 internal import Settings
 
 /// The cluster as the group coordinators of a lane see it: the lane's current metadata.
-final class LaneSurroundings: GroupSurroundings {
+final class LaneGroupEnvironment: GroupEnvironment {
     private let core: LaneCore
     /// Grows with each change of topics.
     private(set) var version: Int64 = 0

@@ -1,3 +1,6 @@
+internal import Base
+internal import TextFormats
+
 /// A command line that was understood: the subcommand, its options' values and its arguments.
 ///
 /// The typed readers below give the value, else the option's default. Asking for an option that the command

@@ -1,3 +1,5 @@
+internal import RecordFormat
+
 // A message of Protocol Buffers is a sequence of fields. Each begins with a varint, its number << 3 | type:
 //
 //     type  value

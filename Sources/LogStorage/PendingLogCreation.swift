@@ -8,7 +8,7 @@ internal import SystemIO
 /// none of their files is synced before. A crash leaves any of them, or none; a start makes the log anew
 /// then, for the metadata know of it. Whatever is about to change the log calls `PartitionLog.settle` first,
 /// and with that the name of the log's directory, those of its files and the ID of its topic are durable.
-struct LogBirth {
+struct PendingLogCreation {
     /// What `partition.metadata` says, not durably yet; nil: there is no such file.
     var topicID: TopicID?
     /// Counts the directories made in the log directory: theirs is synced for all that came before.
@@ -59,7 +59,7 @@ extension LogPlace {
 
 extension LogRecovery {
     /// A log that has never held a record. Nothing is synced.
-    mutating func begin(_ birth: LogBirth) throws -> RecoveredLog {
+    mutating func begin(_ birth: PendingLogCreation) throws -> RecoveredLog {
         let base = opening.logStartOffset ?? .zero
         log.segments.append(try firstSegment(at: base))
         log.logStartOffset = base
@@ -91,6 +91,6 @@ extension LogRecovery {
     /// Whether the log is unused, and no checkpoint names it.
     func wasNeverUsed() throws -> Bool {
         guard opening.recoveryPoint == nil, opening.logStartOffset == nil else { return false }
-        return try LogBirth.isUnused(place.path, entries.map(\.name), fileSystem)
+        return try PendingLogCreation.isUnused(place.path, entries.map(\.name), fileSystem)
     }
 }

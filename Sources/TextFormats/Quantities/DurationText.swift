@@ -1,3 +1,5 @@
+internal import Base
+
 /// Lengths of time as people write them: `250us`, `10s`, `1.5 hours`, `1h30m`, `7d`, and ISO 8601's
 /// `PT1H30M`.
 public enum DurationText {

@@ -8,7 +8,7 @@ internal import Transport
 
 /// This node's place in the metadata quorum: its controller, with the timer and the links that it needs. On
 /// the first lane.
-final class QuorumSeat: TimerHandler {
+final class LocalQuorumMember: TimerHandler {
     let controller: Controller
     private let core: LaneCore
     /// The controller does not retain it.

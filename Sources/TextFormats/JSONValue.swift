@@ -1,3 +1,5 @@
+internal import Base
+
 /// JSON (RFC 8259) read into memory, for small files and for requests. Nesting deeper than `maximumDepth` and
 /// objects with a key twice are refused. A byte order mark is skipped, and UTF-16 converted.
 public enum JSONValue: Equatable, Sendable {

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Text that a person typed or copied, prepared for reading: ASCII letters in lower case, every kind of space
 /// as a plain one, and neither spaces at the ends nor characters that cannot be seen.
 struct TypedText {

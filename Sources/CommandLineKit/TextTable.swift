@@ -1,3 +1,6 @@
+internal import Base
+internal import TextFormats
+
 /// Rows of text with their columns below each other, for commands that people read. Cells often hold
 /// names that clients have chosen, so control characters in them are escaped.
 public struct TextTable: Sendable {
