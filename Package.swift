@@ -13,23 +13,22 @@ let strict: [SwiftSetting] = [
     .enableExperimentalFeature("Lifetimes"),
 ]
 
-/// Whether another package depends on this one: SwiftPM accepts no flags of our own then.
-let isDependency = Context.packageDirectory.contains("/checkouts/")
+// Since tools version 6.2, SwiftPM accepts unsafe flags in a package that others depend on.
 
 /// C sources of the data path are optimized in debug builds too.
-let optimized: [CSetting] = isDependency ? [] : [.unsafeFlags(["-O2"])]
+let optimized: [CSetting] = [.unsafeFlags(["-O2"])]
 
 /// Release builds leave out the checks of exclusive access at run time.
 /// docs/decisions/0017-exclusive-access-is-checked-in-debug-builds.md says why.
-let unchecked: [SwiftSetting] =
-    isDependency
-    ? [] : [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))]
+let unchecked: [SwiftSetting] = [
+    .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
+]
 
 /// Release builds describe lines for backtraces and profiles, but no variables: most of those are optimized
 /// away, and describing them takes time. The frontend gets the flag after SwiftPM's `-g`.
-let linesOnly: [SwiftSetting] =
-    isDependency
-    ? [] : [.unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))]
+let linesOnly: [SwiftSetting] = [
+    .unsafeFlags(["-Xfrontend", "-gline-tables-only"], .when(configuration: .release))
+]
 
 /// For all modules of the product.
 let common = strict + unchecked + linesOnly
@@ -54,12 +53,9 @@ func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(name: name, dependencies: dependencies, swiftSettings: common)
 }
 
-/// Suites that neither simulate nor count their own allocations. In release builds they test optimized
-/// modules, and optimizing the suites too would take longer than running them.
-let unoptimizedSuites: Set = [
-    "AdminHTTPTests", "BaseTests", "BrokerTests", "ClusterMetadataTests", "CommandTests",
-    "CompatibilityTests", "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests",
-]
+/// Suites that spend their time in their own simulators. The others test optimized modules in release builds
+/// too, but optimizing those suites themselves would take longer than running them.
+let optimizedSuites: Set = ["ClusterTests", "RaftConsensusTests", "SimulationTests"]
 
 func tests(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [], resources: [Resource] = []
@@ -67,8 +63,8 @@ func tests(
     .testTarget(
         name: name, dependencies: dependencies, exclude: exclude, resources: resources,
         swiftSettings: strict
-            + (!isDependency && unoptimizedSuites.contains(name)
-                ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : []))
+            + (optimizedSuites.contains(name)
+                ? [] : [.unsafeFlags(["-Onone"], .when(configuration: .release))]))
 }
 
 let fuzzerDependencies: [Target.Dependency] = [
@@ -114,7 +110,7 @@ let package = Package(
         library("Base"),
         library("Names"),
 
-        // Level 1: the kernel, and the bytes.
+        // Level 1: system calls, and record batches.
         library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
         library(
             "RecordFormat",
@@ -130,7 +126,7 @@ let package = Package(
         // Level 2: settings, command lines, and the messages of OpenTelemetry.
         library("Settings", ["Base", "TextFormats"]),
         library("CommandLineKit", ["Base", "TextFormats"]),
-        library("OpenTelemetry", ["RecordFormat"]),
+        library("OpenTelemetry", ["Names", "RecordFormat"]),
 
         // Level 2: the storage engine.
         library("LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"]),
@@ -139,7 +135,7 @@ let package = Package(
         // Level 2: identities and permissions.
         library("Security", ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
 
-        // Level 2: consensus, as a function of what comes in.
+        // Level 2: Raft, as a state machine without I/O.
         library("RaftConsensus", ["Base"]),
 
         // Level 2: the wire protocol, generated from its schemas by tools/schema.
@@ -147,13 +143,13 @@ let package = Package(
             name: "KafkaProtocol", dependencies: ["Base", "Names", "RecordFormat"], exclude: ["Schemas"],
             swiftSettings: common),
 
-        // Level 3: what the cluster's metadata says.
+        // Level 3: the cluster's metadata.
         library("ClusterMetadata", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
 
-        // Level 3: who leads, and who waits.
+        // Level 3: leaders, followers and in-sync replicas.
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
 
-        // Level 3: how nodes and clients ask nodes.
+        // Level 3: connections to nodes, and the client.
         library("NodeLinks", ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
         .target(
             name: "DMQClient",
@@ -163,7 +159,7 @@ let package = Package(
                 "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
-        // Level 4: who decides what the metadata says.
+        // Level 4: the controller, which changes the metadata.
         library(
             "RaftController",
             [
@@ -172,7 +168,7 @@ let package = Package(
                 "ClusterMetadata", "RaftConsensus",
             ]),
 
-        // Level 4: who keeps groups and what they have committed.
+        // Level 4: groups, committed offsets and transactions.
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
 
         // Level 5: the node.
@@ -198,7 +194,7 @@ let package = Package(
                 "Broker", "CMicrohttpd", "CConsole",
             ]),
 
-        // Level 6: what reads the schemas and writes Swift.
+        // Level 6: the generator of KafkaProtocol.
         library("ProtocolSchema", ["Base"]),
 
         // Level 7: executables.
@@ -302,11 +298,30 @@ let package = Package(
             ]),
         tests(
             "CompatibilityTests", ["DMQClient", "EmbeddedBroker", "dmq"], exclude: ["clients", "Released"]),
-        tests("TidyTests", ["Base"]),
+        .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],
     swiftLanguageModes: [.v6]
 )
 
-// SwiftPM builds all targets for a run of any tests. tools/test names those that a run does not need.
-let omitted = Set(Context.environment["DMQ_OMIT_TARGETS"]?.split(separator: " ").map(String.init) ?? [])
-package.targets.removeAll { omitted.contains($0.name) }
+/// The named targets and all that they depend on.
+func closure(of names: [String], in targets: [Target]) -> Set<String> {
+    var found: Set<String> = []
+    var open = names
+    while let name = open.popLast() {
+        guard found.insert(name).inserted else { continue }
+        for dependency in targets.first(where: { $0.name == name })?.dependencies ?? [] {
+            switch dependency {
+            case .byNameItem(let name, _), .targetItem(let name, _): open.append(name)
+            default: break
+            }
+        }
+    }
+    return found
+}
+
+// SwiftPM builds every target for a run of any test. tools/test names the targets that it needs.
+if let names = Context.environment["DMQ_TARGETS"] {
+    let needed = closure(of: names.split(separator: " ").map(String.init), in: package.targets)
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products.removeAll { !needed.contains($0.name) }
+}

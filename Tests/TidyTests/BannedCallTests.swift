@@ -116,7 +116,8 @@ let bannedCalls: [BannedCall] = [
 
 func bannedCallFaults(_ files: [ProjectFile], rules: [BannedCall] = bannedCalls) -> [Fault] {
     files.flatMap { file -> [Fault] in
-        let applying = rules.filter { $0.applies(file) }
+        let code = file.code.joined(separator: "\n")
+        let applying = rules.filter { $0.words.contains(where: code.holds) && $0.applies(file) }
         guard file.isSwift, !applying.isEmpty else { return [] }
         return applying.flatMap { rule -> [Fault] in
             // Simple boundaries: in `a.b` the default of Unicode sees one word.
@@ -153,9 +154,9 @@ func unprovenSendableFaults(_ files: [ProjectFile]) -> [Fault] {
 /// Marks of unfinished work.
 func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
     let marks = ["TO" + "DO", "FIX" + "ME", "HA" + "CK:"]
-    return files.flatMap { file -> [Fault] in
+    return files.filter { marks.contains(where: ($0.text ?? "").holds) }.flatMap { file -> [Fault] in
         file.lines.enumerated().compactMap { number, line in
-            marks.first { String(line).holds($0) }.map {
+            marks.first(where: line.holds).map {
                 Fault(
                     path: file.path, line: number + 1, message: "\($0): finish it, or record it as an issue")
             }

@@ -13,14 +13,22 @@ func undocumentedFaults(_ files: [ProjectFile], described: Set<String>) -> [Faul
         (?:(?:static|final|mutating|consuming|borrowing|nonmutating|override|indirect)\s+)*
         (?<kind>struct|class|enum|protocol|actor|func|typealias)\s+ (?<name>[^\s(<:]+)
         /#
+    let kinds = ["func ", "struct ", "class ", "enum ", "protocol ", "actor ", "typealias "]
     let opensType = /\b(?:struct|class|enum|protocol|actor|extension) .*\{$/
     return files.flatMap { file -> [Fault] in
-        let lines = file.lines.map { $0.drop { $0 == " " } }
+        let lines = file.lines.map { Substring($0.utf8.drop { $0 == UInt8(ascii: " ") }) }
         var documented: Set<String> = []
         return lines.indices.compactMap { place in
-            guard let match = lines[place].firstMatch(of: declaration) else { return nil }
+            guard lines[place].holds("public "), kinds.contains(where: lines[place].holds),
+                let match = lines[place].prefixMatch(of: declaration)
+            else { return nil }
             let name = String(match.name)
-            let start = lines[..<place].lastIndex { $0.isEmpty || $0.contains(opensType) } ?? -1
+            let start =
+                lines[..<place].lastIndex { line in
+                    line.isEmpty
+                        || (kinds[1...] + ["extension "]).contains(where: line.holds)
+                            && line.contains(opensType)
+                } ?? -1
             if lines[(start + 1)..<place].contains(where: { $0.hasPrefix("///") }) {
                 documented.insert(name)
                 return nil
@@ -40,10 +48,11 @@ func undocumentedFaults(_ files: [ProjectFile], described: Set<String>) -> [Faul
 /// that speak for themselves.
 func protocolFunctions(in files: [ProjectFile]) -> Set<String> {
     var names: Set = ["hash", "encode", "next", "write"]
-    for file in files {
+    let opening = /^(?:public |private |fileprivate )?protocol .*\{$/
+    for file in files where file.text?.holds("protocol ") == true {
         var isProtocol = false
         for line in file.lines {
-            if line.contains(/^(?:public |private |fileprivate )?protocol .*\{$/) { isProtocol = true }
+            if line.holds("protocol "), line.contains(opening) { isProtocol = true }
             if line == "}" { isProtocol = false }
             if isProtocol, let match = line.firstMatch(of: /^\s+(?:mutating |static )*func (\w+)/) {
                 names.insert(String(match.1))
@@ -69,14 +78,13 @@ func linkFaults(_ files: [ProjectFile]) -> [Fault] {
         var parts = path.split(separator: "/")
         while parts.popLast() != nil { known.insert(parts.joined(separator: "/")) }
     }
+    let link = /\]\((?!https?:|#)([^)#\s]+)(?:#[^)]*)?\)/
+    let quotedPath = /`((?:Sources|Tests|SystemTests|Benchmarks|tools|docs)\/[\w.\/-]+)`/
     return files.filter { $0.path.hasSuffix(".md") }.flatMap { file in
         proseLines(of: file).flatMap { number, line -> [Fault] in
-            let links = line.matches(of: /\]\((?!https?:|#)([^)#\s]+)(?:#[^)]*)?\)/).map {
-                resolved(String($0.1), from: file.path)
-            }
-            let quoted = line.matches(of: /`((?:Sources|Tests|Benchmarks|tools|docs)\/[\w.\/-]+)`/).map {
-                String($0.1)
-            }
+            guard line.holds("](") || line.holds("/") else { return [] }
+            let links = line.matches(of: link).map { resolved(String($0.1), from: file.path) }
+            let quoted = line.matches(of: quotedPath).map { String($0.1) }
             return (links + quoted).compactMap { target in
                 let path = target.hasSuffix("/") ? String(target.dropLast()) : target
                 if known.contains(path) { return nil }
@@ -107,40 +115,18 @@ func unreachedFaults(_ files: [ProjectFile]) -> [Fault] {
 
 /// Types and alerts that pages name in code font and that no source knows.
 func unknownNameFaults(_ files: [ProjectFile]) -> [Fault] {
-    var known: Set<Int> = []
+    var known: Set<String> = []
     for file in files where [".swift", ".json", ".yml"].contains(where: file.path.hasSuffix) {
-        insertNames(of: file.text ?? "", into: &known)
+        known.formUnion((file.text ?? "").identifiers)
     }
+    let quotedName = /`([A-Z][a-z]+[A-Z]\w*)[`.(]/
     return files.filter { $0.path.hasPrefix("docs/") && $0.path.hasSuffix(".md") }.flatMap { file in
-        proseLines(of: file).flatMap { number, line in
-            line.matches(of: /`([A-Z][a-z]+[A-Z]\w*)[`.(]/).map { $0.1 }.filter { name in
-                !known.contains(hash(of: Array(name.utf8)[...]))
-            }.map { Fault(path: file.path, line: number, message: "no source has \($0)") }
+        proseLines(of: file).filter { $0.text.holds("`") }.flatMap { number, line in
+            line.matches(of: quotedName).map { String($0.1) }.filter { !known.contains($0) }.map {
+                Fault(path: file.path, line: number, message: "no source has \($0)")
+            }
         }
     }
-}
-
-/// Inserts the hashes of all words that begin with a capital letter: strings of that many would take seconds.
-private func insertNames(of text: String, into known: inout Set<Int>) {
-    let bytes = Array(text.utf8)
-    var start = 0
-    for end in 0...bytes.count {
-        if end < bytes.count, isWordByte(bytes[end]) { continue }
-        if start < end, (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(bytes[start]) {
-            known.insert(hash(of: bytes[start..<end]))
-        }
-        start = end + 1
-    }
-}
-
-private func isWordByte(_ byte: UInt8) -> Bool {
-    // 32 is what tells small letters from capital ones.
-    (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)
-        || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) || byte == UInt8(ascii: "_")
-}
-
-private func hash(of bytes: ArraySlice<UInt8>) -> Int {
-    bytes.reduce(bytes.count) { $0 &* 31 &+ Int($1) }
 }
 
 /// The settings that a page's tables name in their first columns.

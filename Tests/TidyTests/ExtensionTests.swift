@@ -15,14 +15,15 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     var homes: [Substring: [(file: ProjectFile, line: Int)]] = [:]
     for file in sources where file.target == "Broker" {
         for (number, line) in file.code.enumerated() {
-            if let match = line.firstMatch(of: declaration) {
+            if line.utf8.first != UInt8(ascii: " "), let match = line.prefixMatch(of: declaration) {
                 homes[match.1, default: []].append((file, number + 1))
             }
         }
     }
     var guests: [Substring: Set<String>] = [:]
     for file in sources {
-        for match in file.code.compactMap({ $0.firstMatch(of: extending) }) {
+        for match in file.code.filter({ $0.holds("extension") }).compactMap({ $0.prefixMatch(of: extending) })
+        {
             guard let home = homes[match.1], !home.contains(where: { folder($0.file) == folder(file) }) else {
                 continue
             }

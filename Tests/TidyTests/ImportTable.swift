@@ -44,7 +44,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("TextFormats", level: 1, ["Base"]),
     ModuleRule("WebClient", level: 1, ["CCurl"]),
     ModuleRule("CommandLineKit", level: 2, ["Base", "TextFormats"]),
-    ModuleRule("OpenTelemetry", level: 2, ["RecordFormat"]),
+    ModuleRule("OpenTelemetry", level: 2, ["Names", "RecordFormat"]),
     ModuleRule("Settings", level: 2, ["Base", "TextFormats"]),
     ModuleRule(
         "LogStorage", level: 2, ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"],
@@ -213,5 +213,5 @@ let moduleRules: [ModuleRule] = [
         "AdminHTTPTests", level: testLevel,
         ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
         system: testing),
-    ModuleRule("TidyTests", level: testLevel, ["Base"], system: testing),
+    ModuleRule("TidyTests", level: testLevel, [], system: testing),
 ]

@@ -4,21 +4,16 @@ import Testing
 /// Files of a library or program that nothing else mentions: none of the names they declare occurs in another
 /// file.
 func deadFileFaults(_ files: [ProjectFile]) -> [Fault] {
-    let declaration =
-        /\b(?:struct|class|enum|protocol|actor|typealias|func|case|let|var)\s+(?<name>[A-Za-z_]\w*)/
-        .wordBoundaryKind(.simple)
-    var words: [(path: String, words: Set<Substring>)] = []
-    for file in files {
-        let code = file.code.joined(separator: "\n")
-        words.append(
-            (file.path, Set(code.split { !($0.isLetter || $0.isNumber || $0 == "_") }.map { Substring($0) })))
-    }
+    let keywords: Set = [
+        "struct", "class", "enum", "protocol", "actor", "typealias", "func", "case", "let", "var",
+    ]
+    let words = files.map { $0.code.joined(separator: "\n").identifiers }
+    var fileCounts: [String: Int] = [:]
+    for word in words.flatMap(Set.init) { fileCounts[word, default: 0] += 1 }
     let withoutDeclarations = ["main.swift", "NamesImport.swift"]
-    let sources = files.filter { $0.path.hasPrefix("Sources/") && !withoutDeclarations.contains($0.name) }
-    return sources.compactMap { file in
-        let code = file.code.joined(separator: "\n")
-        let names = Set(code.matches(of: declaration).map(\.name))
-        let isAlive = words.contains { $0.path != file.path && !$0.words.isDisjoint(with: names) }
+    return zip(files, words).compactMap { file, words in
+        guard file.path.hasPrefix("Sources/"), !withoutDeclarations.contains(file.name) else { return nil }
+        let isAlive = zip(words, words.dropFirst()).contains { keywords.contains($0) && fileCounts[$1] != 1 }
         return isAlive
             ? nil : Fault(path: file.path, line: 0, message: "nothing uses what it declares: remove it")
     }
@@ -48,7 +43,9 @@ func unmentionedToolFaults(_ files: [ProjectFile]) -> [Fault] {
             || $0.path.hasPrefix("Tests/")
     }
     return files.filter { $0.path.hasPrefix("tools/") }.compactMap { tool in
-        let isMentioned = readers.contains { $0.path != tool.path && ($0.text ?? "").contains(tool.path) }
+        // The files of a folder belong to one tool.
+        let mention = tool.path.split(separator: "/").prefix(2).joined(separator: "/")
+        let isMentioned = readers.contains { $0.path != tool.path && ($0.text ?? "").holds(mention) }
         return isMentioned
             ? nil
             : Fault(path: tool.path, line: 0, message: "no page or script mentions it: document or remove it")
@@ -60,9 +57,9 @@ func foreignPathFaults(_ files: [ProjectFile]) -> [Fault] {
     // Put together here so that this file does not contain them.
     let folders = ["wo" + "rk", "ho" + "me", "ro" + "ot", "Us" + "ers", "opt/sw" + "ift", "mn" + "t"]
     let patterns = folders.map { "/" + $0 + "/" }
-    return files.flatMap { file in
+    return files.filter { patterns.contains(where: ($0.text ?? "").holds) }.flatMap { file in
         file.lines.enumerated().compactMap { number, line in
-            patterns.first { line.contains($0) }.map {
+            patterns.first(where: line.holds).map {
                 Fault(path: file.path, line: number + 1, message: "\($0) is a path of one machine only")
             }
         }

@@ -30,9 +30,15 @@ func functionSpans(in lines: [String]) -> [FunctionSpan] {
         (?:^|\s)(?:func\s+(?<function>[^\s(<]+)|(?<kind>init|deinit|subscript)[?!]?(?=[\s(<{])
         |var\s+(?<property>\w+))
         /#
-    let words = ["func", "init", "subscript", "var"]
+    let words = ["func", "init", "subscript"]
+    func mayOpenBody(_ line: String) -> Bool {
+        line.holds("{")
+            || line.utf8.count { "([".utf8.contains($0) } > line.utf8.count { ")]".utf8.contains($0) }
+    }
     return lines.enumerated().compactMap { number, line in
-        guard words.contains(where: line.holds), let match = line.firstMatch(of: start),
+        // Most lines with `var` declare stored properties, which have no body.
+        guard words.contains(where: line.holds) || (line.holds("var") && mayOpenBody(line)),
+            let match = line.firstMatch(of: start),
             let end = bodyEnd(
                 lines, from: number, column: line.distance(from: line.startIndex, to: match.range.upperBound))
         else { return nil }
@@ -109,7 +115,7 @@ func fileLengthFaults(_ files: [ProjectFile]) -> [Fault] {
 func lineLengthFaults(_ files: [ProjectFile]) -> [Fault] {
     files.flatMap { file in
         file.lines.enumerated().compactMap { number, line in
-            line.count <= LengthLimit.columns
+            line.utf8.count <= LengthLimit.columns || line.count <= LengthLimit.columns
                 ? nil
                 : Fault(
                     path: file.path, line: number + 1,

@@ -1,5 +1,3 @@
-import Foundation
-
 /// Splits Swift source into code and comments, each with spaces in place of everything else, so that a
 /// search finds only one of them. Both lack the contents of string literals, also interpolated code. Lines
 /// keep their numbers, and columns too except after letters beyond ASCII.
@@ -117,9 +115,4 @@ struct MaskedSource {
         }
         position = end
     }
-}
-
-extension String {
-    /// Whether the bytes of `word` occur. Far faster than a regex, to be asked before one.
-    func holds(_ word: String) -> Bool { strstr(self, word) != nil }
 }

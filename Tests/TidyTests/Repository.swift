@@ -33,7 +33,7 @@ struct ProjectFile: Sendable {
         self.text = text
         self.isExecutable = isExecutable
         byteCount = text.utf8.count
-        lines = text.split(separator: "\n", omittingEmptySubsequences: false)
+        lines = text.linesByBytes
         (code, comments) = path.hasSuffix(".swift") ? MaskedSource.lines(of: text) : ([], [])
     }
 
@@ -44,7 +44,7 @@ struct ProjectFile: Sendable {
         let isData = path.hasPrefix("Tests/FormatTests/Golden/") || byteCount > Self.largestTextByteCount
         let read = isData ? nil : (try? Data(contentsOf: url)).flatMap { String(data: $0, encoding: .utf8) }
         text = read
-        lines = (read ?? "").split(separator: "\n", omittingEmptySubsequences: false)
+        lines = (read ?? "").linesByBytes
         (code, comments) = path.hasSuffix(".swift") ? MaskedSource.lines(of: read ?? "") : ([], [])
     }
 
@@ -93,6 +93,6 @@ enum Repository {
 
     private static func isForeign(_ name: String) -> Bool {
         name == ".git" || name.hasPrefix(".build") || name == "__pycache__" || name.hasSuffix(".pyc")
-            || [".swiftpm", ".vscode", ".idea", ".DS_Store"].contains(name)
+            || name.hasSuffix("_cache") || [".swiftpm", ".vscode", ".idea", ".DS_Store"].contains(name)
     }
 }

@@ -11,24 +11,26 @@ func idleSettings(_ files: [ProjectFile]) -> Set<String> {
 /// Settings that no code reads although they are documented as effective, and the reverse.
 func unreadSettingFaults(_ files: [ProjectFile], known: Set<String>) -> [Fault] {
     let declaration = /static let (?<name>\w+) = (?:Broker|Topic)Setting</
-    var readWords: Set<Substring> = []
+    var readWords: Set<String> = []
     for file in files where !file.path.hasPrefix("Sources/Settings/Table/") {
         for line in file.lines {
             // Strings count, as values are put into them; comments do not.
-            let code = line.firstRange(of: "//").map { line[..<$0.lowerBound] } ?? line
-            readWords.formUnion(code.split { !($0.isLetter || $0.isNumber || $0 == "_") })
+            let code =
+                line.holds("//") ? line.split(separator: "//", omittingEmptySubsequences: false)[0] : line
+            readWords.formUnion(code.identifiers)
         }
     }
     var faults: [Fault] = []
     for file in files where file.path.hasPrefix("Sources/Settings/Table/") {
         for (number, line) in file.code.enumerated() {
-            guard let name = line.firstMatch(of: declaration)?.name,
-                readWords.contains(name) == known.contains(String(name))
+            guard line.holds("static let"),
+                let name = line.firstMatch(of: declaration).map({ String($0.name) }),
+                readWords.contains(name) == known.contains(name)
             else { continue }
             faults.append(
                 Fault(
                     path: file.path, line: number + 1,
-                    message: known.contains(String(name))
+                    message: known.contains(name)
                         ? "\(name) is read, so it does not belong in IdleSettings.swift"
                         : "nothing reads \(name), so that setting it has no effect. Use it, or name it in "
                             + "IdleSettings.swift or UnservedKey.swift"))

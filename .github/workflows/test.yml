@@ -1,0 +1,31 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: swift:6.3-bookworm
+      # Docker's default profile blocks io_uring. Tests kill brokers, whose children need a process to reap them.
+      options: --init --security-opt seccomp=unconfined --ulimit memlock=-1 --shm-size 1g
+    steps:
+      - uses: actions/checkout@v4
+      - run: tools/test
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-logs
+          path: .build/test-logs
+          include-hidden-files: true

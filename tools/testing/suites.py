@@ -1,0 +1,73 @@
+"""The suites of Swift tests: how each is run, and what it needs."""
+
+import re
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+
+
+class Load(Enum):
+    """How a suite spends its time, which decides how it is scheduled."""
+
+    # Runs at idle priority, one process for each core.
+    COMPUTES = auto()
+    # Like COMPUTES, but single tests are long, so each gets a process of its own.
+    SIMULATES = auto()
+    # Waits for threads, sockets or programs, with time-outs. Runs at normal priority.
+    WAITS = auto()
+
+
+@dataclass(frozen=True)
+class Suite:
+    name: str
+    load: Load = Load.COMPUTES
+    # Whether it links the C libraries of tools/install.
+    uses_libraries: bool = True
+    # Further packages of tools/install.
+    packages: tuple[str, ...] = ()
+    # Whether it runs other implementations from tools/python-environment.
+    uses_python: bool = False
+
+
+TIDY = Suite("TidyTests", uses_libraries=False)
+
+# Suites that differ from the defaults of Suite, those with the longest tests first.
+_SPECIAL = [
+    Suite("ClusterTests", Load.SIMULATES),
+    Suite("SimulationTests", Load.SIMULATES),
+    Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False),
+    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "openssl", "sqlite3", "valgrind"), uses_python=True),
+    Suite("DMQClientTests", Load.WAITS),
+    Suite("BrokerTests", Load.WAITS),
+    Suite("SystemIOTests", Load.WAITS),
+    Suite("TransportTests", Load.WAITS),
+    Suite("KafkaProtocolTests", uses_python=True),
+    Suite("RecordFormatTests", uses_python=True),
+    Suite("BaseTests", uses_libraries=False),
+    TIDY,
+]
+
+
+def all_suites() -> list[Suite]:
+    """One suite for each folder Tests/*Tests, so that a new one cannot be forgotten."""
+    folders = {folder.name for folder in Path("Tests").glob("*Tests") if any(folder.rglob("*.swift"))}
+    usual = sorted(folders - {suite.name for suite in _SPECIAL})
+    return _SPECIAL + [Suite(name) for name in usual]
+
+
+def suites_matching(pattern: str) -> list[Suite]:
+    """The suites to build for a pattern. Its first word names a suite, or begins a type or function of tests."""
+    word = re.search(r"\w+", pattern)
+    if word is None:
+        return []
+    suites = all_suites()
+    named = [suite for suite in suites if suite.name in (word[0], word[0] + "Tests")]
+    declaration = re.compile(rf"\b(?:struct|class|enum|func) {word[0]}")
+    return named or [
+        suite
+        for suite in suites
+        if any(
+            declaration.search(source.read_text(encoding="utf-8"))
+            for source in Path("Tests", suite.name).rglob("*.swift")
+        )
+    ]
