@@ -1,18 +1,18 @@
 internal import Base
 internal import SystemIO
 
-/// Sending with TLS: what waits is encrypted in records of up to 16 KiB.
+/// Sending with TLS: the out queue is encrypted in records of up to 16 KiB.
 extension Connection {
-    /// The longest record of TLS.
+    /// The maximum payload of a TLS record.
     private static let recordByteCount = 16 << 10
-    /// What is copied together or read from a file at once.
+    /// The size of the buffer in which small pieces and file regions are gathered for encryption.
     static let encryptedByteCount = 64 << 10
 
-    /// Sends from the head of the queue as much as the kernel takes.
+    /// Encrypts and sends bytes from the head of the out queue, as many as the socket accepts.
     ///
-    /// After `wouldBlock` OpenSSL holds a record that it has encrypted, and wants the same bytes again. They
-    /// are still at the head of the queue, and at least as many follow.
-    /// - Returns: `ended` when a file is shorter than it was.
+    /// After `wouldBlock`, OpenSSL holds an encrypted record and must be called with the same bytes again.
+    /// This holds because they stay at the head of the queue, which can only grow meanwhile.
+    /// - Returns: `ended` if a file was truncated after its region was queued.
     func sendEncrypted() -> TransferOutcome {
         guard let session, let first = outQueue.first else { return .wouldBlock }
         guard case .bytes(let slice) = first, slice.byteCount - outSkip >= Self.recordByteCount else {
@@ -22,7 +22,7 @@ extension Connection {
             BufferSlice(slice.buffer, (slice.range.lowerBound + outSkip)..<slice.range.upperBound))
     }
 
-    /// Copies small pieces and parts of files together, so that they share records.
+    /// Copies small pieces and file regions into one buffer and sends it, so that they share TLS records.
     private func sendGathered(_ session: TLSSession) -> TransferOutcome {
         let room = lane.encryptionRoom
         var filled = 0
@@ -32,7 +32,8 @@ extension Connection {
             let free = room.byteCount - filled
             switch outQueue[number] {
             case .bytes(let slice):
-                // A long piece is encrypted from where it lies.
+                // A piece that fills a TLS record is not copied: the next call encrypts it from its own
+                // buffer.
                 if number > 0 && slice.byteCount >= Self.recordByteCount {
                     return send(room, filled, session)
                 }
@@ -46,7 +47,8 @@ extension Connection {
                     let read = try region.file.read(
                         into: room, filled..<(filled + count), at: region.position + Int64(skip))
                     filled += read
-                    // The rest, or that there is none, shows with the next call.
+                    // Short read: send the bytes so far. The next call reads the rest or finds the end of the
+                    // file.
                     if read < count { return filled > 0 ? send(room, filled, session) : .ended }
                 } catch {
                     return filled > 0 ? send(room, filled, session) : .failed(error.errno)

@@ -2,16 +2,17 @@ internal import Base
 public import SystemIO
 
 extension Connection {
-    /// Frames are received many at a time into memory that they share. What that has of one that does not
-    /// end within it is copied, and the rest received into memory of its own. Copying a part of a frame now
-    /// and then costs less than a call for each; where frames are large it is the other way round, and only
-    /// their lengths are received so.
+    /// How many bytes the next receive may read into the shared buffer, given the size of the last frame.
     ///
-    /// | the last frame | at once, bytes |
+    /// One receive reads many frames into a shared buffer. If the last of them is incomplete, its start is
+    /// copied to a buffer of its own, which receives the rest. For small frames this occasional copy is
+    /// cheaper than a system call per frame. For large frames it is not, so only the length is read ahead.
+    ///
+    /// | the last frame | bytes per receive |
     /// | --- | --- |
-    /// | small | 64 KiB |
-    /// | as batches of producers are | 256 KiB |
-    /// | large | 4, the length |
+    /// | below 16 KiB | 64 KiB |
+    /// | below 160 KiB, as typical produce requests | 256 KiB |
+    /// | larger | 4, the length prefix |
     static func sharedByteCount(afterFrameOf byteCount: Int) -> Int {
         if byteCount < middlingByteCount { return packedByteCount }
         return byteCount < largeByteCount ? batchedByteCount : lengthByteCount
@@ -20,18 +21,19 @@ extension Connection {
     private static let batchedByteCount = 256 << 10
     private static let middlingByteCount = 16 << 10
     private static let largeByteCount = 160 << 10
-    /// The length of a frame.
+    /// The size of the length prefix of a frame.
     static let lengthByteCount = 4
 
-    /// Whether a bound holds back further requests.
+    /// Whether reading of requests is suspended: by a pause, by draining, or by a limit on requests in flight
+    /// or unsent responses.
     private var isHeldBack: Bool {
         isPaused || isDraining || responses.count >= settings.requestsInFlightPerConnection
             || readsOnlyWhatCanBeAnswered
                 && (holdsMuch || outQueue.count >= Self.outPieceLimit)
     }
 
-    /// Refuses longer frames by their length, before they are received: for clients that have not
-    /// authenticated. Never more than the listener's limit.
+    /// Sets the maximum frame size of this connection, for clients that have not authenticated. Longer frames
+    /// are refused by their length prefix, before they are received. The listener's limit still applies.
     public func limitFrames(byteCount: Int) {
         invariant(lane.isCurrent, "a connection is limited on another thread than its lane's")
         decoder.limitFrames(byteCount: min(byteCount, settings.maximumFrameByteCount))
@@ -39,8 +41,8 @@ extension Connection {
 
     private var isPaused: Bool { pauseTimer != nil }
 
-    /// Reads nothing for so long: the peer has used up its quota. A frame that is half there is read to its
-    /// end and waits.
+    /// Stops reading for `milliseconds`, to throttle a client that has exceeded its quota. A partly received
+    /// frame is read to its end, but handled only after the pause.
     public func pauseReading(milliseconds: Int64) {
         invariant(lane.isCurrent, "a connection is paused on another thread than its lane's")
         if phase == .closed || milliseconds <= 0 { return }
@@ -51,22 +53,22 @@ extension Connection {
         pauseTimer = lane.schedule(at: deadline, self)
     }
 
-    /// Goes on reading, if nothing else holds it back. Done by the lane, not at once: who completes a
-    /// response must not find the next request being handled within the call.
+    /// Schedules the connection to resume reading, unless a limit still applies. The lane resumes it later,
+    /// so that a handler that completes a response is not re-entered with the next request.
     func noteResumable() {
         if isResumeNoted || isReceiving || isStarving || phase != .open || isHeldBack { return }
         isResumeNoted = true
         lane.noteResumable(self)
     }
 
-    /// The lane's turn to go on.
+    /// Continues to read. The lane calls this after `noteResumable`.
     func resume() {
         isResumeNoted = false
         if phase == .open && !isReceiving { advance() }
         if phase == .http { receiveHTTP() }
     }
 
-    /// Memory has come back, perhaps enough.
+    /// Called when request memory was freed: schedules another attempt to get a buffer.
     func memoryReturned() {
         isStarving = false
         if isResumeNoted || phase == .closed { return }
@@ -74,7 +76,7 @@ extension Connection {
         lane.noteResumable(self)
     }
 
-    /// Works off what came, then asks for more.
+    /// Dispatches the frames that were already received, then starts the next receive.
     private func advance() {
         while phase == .open && !isStarving && !isHeldBack {
             if let frame = takeWholePartial() {
@@ -95,8 +97,8 @@ extension Connection {
         return frame
     }
 
-    /// Looks at the next of the bytes that came.
-    /// - Returns: false when there are none left to look at.
+    /// Decodes the next frame from `unread`: dispatches it if it is complete, else gives it its own buffer.
+    /// - Returns: false if decoding cannot continue: no bytes are left, no memory, or an invalid length.
     private func takeNextUnread() -> Bool {
         guard let slice = unread else { return false }
         var position = slice.range.lowerBound
@@ -159,8 +161,8 @@ extension Connection {
         close(.badLength(length))
     }
 
-    /// Asks for what is to come next, unless something holds it back; what is left of a frame that has its
-    /// memory comes in any case.
+    /// Starts the next receive, unless reading is suspended. The rest of a frame that already has its buffer
+    /// is received even then.
     private func requestMore() {
         let isHeldBack = self.isHeldBack || isStarving || unread != nil
         var own: BufferSlice?
@@ -169,7 +171,7 @@ extension Connection {
                 frame.buffer, (frame.range.lowerBound + partialByteCount)..<frame.range.upperBound)
         }
         if isHeldBack && own == nil {
-            // The time that we make the peer wait is not its own.
+            // Stop the frame time-out: the delay is caused by this side, not by the peer.
             frameBegan = nil
             return
         }
@@ -178,10 +180,10 @@ extension Connection {
         receive(into: own, sharedLimit: isHeldBack ? 0 : limit)
     }
 
-    // MARK: HTTP and others
+    // MARK: Protocol detection and HTTP
 
-    /// Looks at the first bytes without taking them: on a listener with TLS at those that tell whether the
-    /// peer speaks it, and then at the first ones that are decrypted.
+    /// Detects the peer's protocol by peeking at the first four bytes. On a TLS listener this runs twice: on
+    /// the raw bytes to recognize TLS, and after the handshake on the decrypted bytes.
     private func lookAtFirstBytes() {
         guard let (outcome, bytes) = session?.peekFour() ?? socket?.peekFour() else { return }
         switch outcome {
@@ -200,10 +202,10 @@ extension Connection {
             case .frames: open()
             case .http: beginHTTP()
             case .tls: refuseTLS()
-            // A record of TLS is looked at alone, however short it is: only a length is sent in pieces.
+            // A peek sees only one TLS record. Assume frames: only a length prefix is sent in such pieces.
             case .tooFew where session != nil: open()
             case .tooFew:
-                // Told again only when they are enough, or the last.
+                // Ask the kernel to report the socket readable only with four bytes or at the end of input.
                 if frameBegan == nil { _ = try? socket?.setReadableByteCount(Self.lengthByteCount) }
                 noteFrameBegun()
                 awaitReadable(isMoreNeeded: true)
@@ -218,7 +220,7 @@ extension Connection {
         if phase == .open { advance() }
     }
 
-    /// They were enough to decide.
+    /// Ends protocol detection: resets the socket's receive low-water mark and stops the frame time-out.
     private func forgetFirstBytes() {
         if frameBegan != nil && session == nil { _ = try? socket?.setReadableByteCount(1) }
         frameBegan = nil
@@ -252,17 +254,17 @@ extension Connection {
             closesWhenSent = .http
             enqueueRaw(HTTPHead.answer)
         }
-        // What comes behind the head is thrown away, up to the frame's time-out.
+        // Discard all input after the HTTP head, until the peer closes or the frame time-out ends.
         if phase == .http { receiveHTTP() }
     }
 
-    /// Asks for the next bytes of HTTP.
+    /// Starts the next receive on a connection that speaks HTTP.
     func receiveHTTP() {
         if phase == .http { receive(into: nil, sharedLimit: HTTPHead.byteLimit) }
     }
 
-    /// The socket for the HTTP interface: the connection's own, or with TLS one end of a pair within the
-    /// process, between which and the peer a relay carries the bytes.
+    /// Returns the socket to hand to the HTTP interface. For plain text this is the connection's own socket.
+    /// With TLS it is one end of a socket pair, and an `HTTPRelay` forwards between the pair and the peer.
     func socketForHTTP() -> Socket? {
         guard session != nil else { return socket }
         do {
@@ -276,7 +278,8 @@ extension Connection {
         }
     }
 
-    /// The HTTP interface has nothing more to send: the connection ends when the peer has read all.
+    /// Called when the HTTP interface has closed its end of the relay. The connection closes once the peer
+    /// has read all queued bytes.
     func endHTTP() {
         relay = nil
         if phase != .http { return }
@@ -309,7 +312,7 @@ extension Connection: ChannelHandler {
 
     public func channelEnded(_ error: Errno?) {
         isReceiving = false
-        // With TLS 1.3 a server's refusal comes behind the handshake.
+        // With TLS 1.3, a server's rejection arrives only after the client has finished its handshake.
         if let failure = session?.failure { return close(.tlsFailed(failure)) }
         close(error.map { .failed($0) } ?? .peerFinished)
     }
@@ -349,7 +352,7 @@ extension Connection: ChannelHandler {
 }
 
 extension Connection: TimerHandler {
-    /// The pause is over.
+    /// Ends the pause that `pauseReading` began.
     public func timerFired(_ tag: UInt64) {
         pauseTimer = nil
         noteResumable()

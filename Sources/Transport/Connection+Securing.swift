@@ -1,9 +1,9 @@
 internal import Base
 internal import SystemIO
 
-/// The handshake of TLS, between the socket and the frames.
+/// The TLS handshake, which runs before the connection carries frames.
 extension Connection {
-    /// A handshake, its messages and the time between them, takes at most as long as a frame.
+    /// Starts the TLS handshake. The whole handshake must finish within the frame time-out.
     func beginHandshake(_ security: ConnectionSecurity) {
         phase = .securing
         frameBegan = lane.now
@@ -12,7 +12,7 @@ extension Connection {
         proceed(session)
     }
 
-    /// The socket is ready for the next step.
+    /// Runs the next step of the TLS handshake, once the socket is ready.
     func continueHandshake() {
         if let session { proceed(session) }
     }
@@ -26,7 +26,7 @@ extension Connection {
             noteActivity()
             frameBegan = nil
             noteSecured(session)
-            // A server looks at the first bytes, which may be HTTP; a client speaks first.
+            // A server now detects whether the peer sends frames or HTTP. A client can send at once.
             if session.isServer {
                 phase = .opening
                 awaitReadable(isMoreNeeded: false)
@@ -36,7 +36,7 @@ extension Connection {
         }
     }
 
-    /// Ends the connection because TLS cannot be agreed on, with a line in the log.
+    /// Closes the connection after a failed TLS handshake. The server side logs a warning.
     func refuseHandshake(_ failure: TLSFailure) {
         lane.counters.countRefusal(.tlsFailed)
         if session?.isServer ?? true {
@@ -47,7 +47,7 @@ extension Connection {
         close(.tlsFailed(failure))
     }
 
-    /// A client without TLS has come to a listener that requires it.
+    /// Logs a warning and closes the connection of a plain-text client on a TLS listener.
     func refusePlainText(isHTTP: Bool) {
         lane.counters.countRefusal(.tlsFailed)
         lane.refusals.write(

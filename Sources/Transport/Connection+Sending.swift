@@ -2,28 +2,30 @@ internal import Base
 internal import SystemIO
 
 extension Connection {
-    /// Bodies of frames up to this length are copied behind their length, so that many of them are sent as
-    /// one piece.
+    /// Frame bodies up to this size are copied next to their length prefix, so that many small frames form
+    /// one contiguous piece of the out queue.
     static let copiedByteCount = 1024
-    /// Pieces that may wait to be sent; above, nothing more is read.
+    /// Reading from the connection stops while its out queue has this many pieces.
     static let outPieceLimit = 1024
-    /// Bytes of one connection that are sent in one turn, so that a fast reader of large answers does not
-    /// hold up the others.
+    /// The maximum bytes that one connection sends per turn of the event loop, so that a fast reader of large
+    /// responses does not delay other connections.
     static let bytesPerTurn = 4 << 20
 
     // MARK: Responses
 
-    /// - Parameter payload: nil when there is no response.
+    /// Completes the response to request number `sequence`. It is sent after all earlier responses.
+    /// - Parameter payload: nil if the request gets no response.
     func complete(_ sequence: UInt64, _ payload: OutboundPayload?) {
         invariant(lane.isCurrent, "a response is completed on another thread than its connection's lane")
         if phase == .closed { return }
         let isNext = sequence == responses.nextSequence
-        // One whose turn has come is not copied into the queue first.
+        // A response that is next in order goes straight to the out queue and is not stored in `responses`.
         if responses.complete(sequence, isNext ? nil : payload) {
             if let payload { enqueueResponse(payload) }
             continueResponses()
         } else {
-            // It takes memory until its turn comes, and may have given some back.
+            // The response waits in memory for earlier ones, but its ticket holder's memory is released. So
+            // the connection may now be above its memory limit, or below it.
             if holdsMuch { lane.sweep(by: deadline) }
             noteResumable()
         }
@@ -52,7 +54,8 @@ extension Connection {
         }
     }
 
-    /// - Parameter frame: a response behind room for its length.
+    /// Completes the response to request number `sequence` without copying it.
+    /// - Parameter frame: four bytes reserved for the length prefix, followed by the response.
     func complete(_ sequence: UInt64, framed frame: BufferSlice, _ kind: UInt8) {
         invariant(lane.isCurrent, "a response is completed on another thread than its connection's lane")
         if phase == .closed { return }
@@ -84,14 +87,14 @@ extension Connection {
         noteQueued(payload.kind)
     }
 
-    /// A response is queued: its time begins.
+    /// Records when a response was queued, for the send time metric (`Lane.sendTimes`).
     private func noteQueued(_ kind: UInt8) {
         unsentResponses.append(UnsentResponse(end: queuedByteCount, since: lane.now, kind: kind))
     }
 
     // MARK: The out queue
 
-    /// Queues a frame.
+    /// Adds a frame to the out queue: the length prefix, then `payload`.
     func enqueue(_ payload: OutboundPayload) {
         if let only = payload.onlyBytes, only.byteCount <= Self.copiedByteCount {
             enqueueCopy(only.bytes)
@@ -119,7 +122,7 @@ extension Connection {
         markDirty()
     }
 
-    /// Queues bytes that are no frame.
+    /// Queues bytes without a length prefix, for HTTP.
     func enqueueRaw(_ bytes: [UInt8]) {
         append(.bytes(BufferSlice(IOBuffer(copying: bytes))))
         markDirty()
@@ -137,7 +140,7 @@ extension Connection {
             return
         }
         outMemoryByteCount += slice.byteCount
-        // Neighbours in one buffer are one piece.
+        // Merge slices that are adjacent in the same buffer into one piece.
         if case .bytes(let last) = outQueue.last, last.buffer === slice.buffer,
             last.range.upperBound == slice.range.lowerBound
         {
@@ -156,7 +159,7 @@ extension Connection {
 
     // MARK: Sending
 
-    /// Sends what the kernel takes now.
+    /// Sends from the out queue until it is empty, the socket would block or `bytesPerTurn` is reached.
     func flush() {
         isDirty = false
         var left = Self.bytesPerTurn
@@ -175,8 +178,8 @@ extension Connection {
                 }
             case .bytes: outcome = sendBytes(socket)
             case .file(let region):
-                // The end of the frame shares a packet with the end of the file's part: a packet of its own
-                // would wake the receiver once more.
+                // Cork the socket, so that the bytes after the file region share its last packet. A separate
+                // packet would wake the receiver once more.
                 if !isCorked && outQueue.count > 1 { isCorked = (try? socket.setCorked(true)) != nil }
                 outcome = sendFile(socket, region, min(region.byteCount - outSkip, left))
                 if outcome == .ended { return refuse(.shortFile, .shortFile(region.file.path)) }
@@ -195,15 +198,15 @@ extension Connection {
         finishFlush()
     }
 
-    /// Not before the connection, and with TLS its handshake, is there.
+    /// False until the TCP connection is established and, with TLS, the handshake is done.
     private var mayCarryFrames: Bool { phase != .connecting && phase != .securing }
 
     private func finishFlush() {
         if phase == .closed || !mayCarryFrames { return }
         if outQueue.isEmpty {
             if closesWhenSent != nil {
-                // The peer reads to the end before it ends the connection; ending it first could lose the
-                // answer on its way.
+                // Shut down only the sending side and let the peer close. Closing first could reset the
+                // connection and lose the response in transit.
                 session?.finishSending()
                 _ = try? socket?.finishSending()
             }
@@ -213,7 +216,7 @@ extension Connection {
         noteResumable()
     }
 
-    /// Sends the bytes at the head of the queue, as many pieces as one call takes.
+    /// Sends the in-memory pieces at the head of the out queue, as many as fit into one system call.
     private func sendBytes(_ socket: Socket) -> TransferOutcome {
         var number = 0
         while number < outQueue.count, lane.scratch.count < Socket.slicesPerSend,
@@ -227,17 +230,17 @@ extension Connection {
         return outcome
     }
 
-    /// A piece of the queue as bytes; nil for a part of a file that is sent from where it lies.
+    /// Returns piece `number` of the out queue as bytes, or nil for a file region that is left to sendfile.
     ///
-    /// A small part is read into memory, so that it goes out together with what is around it: a call and a
-    /// packet for each would cost both sides more than the copy.
+    /// A small file region is read into memory and sent together with its neighbours: a separate system call
+    /// and packet would cost both sides more than the copy.
     private func bytesToSend(_ number: Int) -> BufferSlice? {
         switch outQueue[number] {
         case .bytes(let slice): return slice
         case .file(let region):
             if region.byteCount > OutboundArena.largestByteCount { return nil }
             let room = lane.arena.take(region.byteCount)
-            // What cannot be read is left to be sent from the file, which finds out why.
+            // If the read fails or is short, leave the region to `sendFile`, which reports the error.
             let count = try? region.file.read(into: room.buffer, room.range, at: region.position)
             if count != region.byteCount { return nil }
             outQueue[number] = .bytes(room)
@@ -246,14 +249,14 @@ extension Connection {
         }
     }
 
-    /// Sends of the file at the head of the queue.
+    /// Sends up to `byteCount` bytes of the file region at the head of the out queue.
     private func sendFile(_ socket: Socket, _ region: FileRegion, _ byteCount: Int) -> TransferOutcome {
         let position = region.position + Int64(outSkip)
         if Socket.canSend(region.file) {
             let outcome = socket.sendFileNow(region.file, position: position, byteCount: byteCount)
             if Socket.canSend(region.file) { return outcome }
         }
-        // A file that sendfile refuses, or that the kernel does not know, as of a simulated disk.
+        // Fall back to read and send: sendfile has refused the file, or the file is on a simulated disk.
         let room = lane.arena.take(min(byteCount, OutboundArena.largestByteCount))
         do {
             let count = try region.file.read(into: room.buffer, room.range, at: position)
@@ -302,12 +305,12 @@ extension Connection {
     }
 }
 
-/// A response that the kernel has not taken to its end.
+/// A response that is queued but not yet completely written to the socket.
 struct UnsentResponse {
-    /// `Connection.queuedByteCount` with its last byte.
+    /// The value of `Connection.queuedByteCount` after the response's last byte was queued.
     let end: Int
-    /// When it was queued.
+    /// When the response was queued, in nanoseconds of the monotonic clock.
     let since: UInt64
-    /// See `ResponseTicket.kind`.
+    /// The row of `Lane.sendTimes` in which the response is counted; see `ResponseTicket.kind`.
     let kind: UInt8
 }

@@ -1,46 +1,48 @@
 internal import Base
 public import SystemIO
 
-/// What a connection belongs to: a listener's side of a lane, or a channel that the process opened itself.
+/// Receives the events of a connection: a `ListenerSide` for accepted connections, an `RPCChannel` for
+/// outgoing ones.
 protocol ConnectionOwner: AnyObject {
     var settings: TransportSettings { get }
-    /// Whether what waits to be sent holds back what is read. Not where the peer answers: both ends would
-    /// wait for each other.
+    /// Whether reading stops while too much output is unsent (back pressure). False for outgoing connections:
+    /// if client and server both stopped reading, they would deadlock.
     var readsOnlyWhatCanBeAnswered: Bool { get }
-    /// The first bytes showed what the peer speaks, or the connection that was begun came about.
+    /// Called when the connection is ready for frames: an accepted one after its protocol was detected, an
+    /// outgoing one after it was established.
     func connectionOpened(_ connection: Connection)
     func frameArrived(_ frame: BufferSlice, _ connection: Connection)
-    /// The first bytes are HTTP: whether somebody else takes the socket over.
+    /// Offers a connection that speaks HTTP to the HTTP interface. Returns whether that took the socket.
     func adoptHTTP(_ connection: Connection) -> Bool
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool)
 }
 
-/// A TCP connection that carries frames, on one lane from its beginning to its end.
+/// A TCP connection that carries frames. It belongs to one lane (event loop) for its whole life.
 ///
-/// | phase | what is read | left when |
+/// | phase | reads | ends when |
 /// | --- | --- | --- |
-/// | connecting | nothing | the kernel says how it went |
-/// | opening | nothing: the first four bytes are looked at | they are there |
-/// | securing | the handshake of TLS | it is done |
-/// | open | frames | the peer or we end it |
-/// | http | a request's head, thrown away, or with TLS all requests, for `HTTPRelay` | its answer is sent |
+/// | connecting | nothing | the kernel reports the result of connect |
+/// | opening | nothing; peeks at the first four bytes | they have arrived |
+/// | securing | the TLS handshake | the handshake is done |
+/// | open | frames | either side closes |
+/// | http | a request head, discarded; with TLS all requests, for `HTTPRelay` | the response is sent |
 /// | closed | nothing | never |
 ///
-/// Nothing is read while any of these bounds is reached: requests in flight, bytes waiting to be sent, memory
-/// of requests; and while `pauseReading` lasts.
+/// Reading stops during `pauseReading`, and while one of these is at its limit: requests in flight, unsent
+/// bytes, request memory.
 public final class Connection: @unchecked Sendable {
-    // @unchecked: everything is touched by the thread of `lane` only.
+    // @unchecked: all state is accessed only on `lane`.
 
     enum Phase { case connecting, opening, securing, open, http, closed }
 
     public let lane: Lane
-    /// For whoever stands above: what it knows of the peer.
+    /// State that the frame handler keeps for this connection. The transport does not use it.
     public var context: AnyObject?
-    /// The address that the peer connects from; of a connection that the process began, the one it went to.
+    /// The remote address: the client's for an accepted connection, the server's for an outgoing one.
     public let peer: SocketAddress
-    /// Nil when the connection is closed, so that the peer learns of it also while tickets are held.
+    /// Set to nil on close, so that the socket closes even while tickets still reference this connection.
     private(set) var socket: Socket?
-    /// What TLS is made with on this connection; nil for plain text.
+    /// The TLS configuration of this connection; nil for plain text.
     let security: ConnectionSecurity?
     /// Encrypts and decrypts; nil for plain text.
     private(set) var session: TLSSession?
@@ -53,48 +55,49 @@ public final class Connection: @unchecked Sendable {
 
     // Receiving; see Connection+Receiving.swift.
     var decoder: FrameDecoder
-    /// A frame that is received into memory of its own, and how much of it there is.
+    /// The buffer of a partly received frame. Its first `partialByteCount` bytes have arrived.
     var partial: BufferSlice?
     var partialByteCount = 0
-    /// Bytes that came and were not looked at yet.
+    /// Bytes that were received but not yet decoded into frames.
     var unread: BufferSlice?
     var isReceiving = false
-    /// Has been told to go on, which the lane will do.
+    /// Whether the connection is already in the lane's list of connections that resume reading.
     var isResumeNoted = false
     var isStarving = false
     var pauseDeadline: UInt64 = 0
     var pauseTimer: TimerID?
-    /// Bytes of the last frame, as the next is likely to be.
+    /// The size of the last frame, used to predict the size of the next.
     var lastFrameByteCount = 0
     var isDraining = false
     var http = HTTPHead()
-    /// Carries HTTP of a connection with TLS.
+    /// Forwards decrypted HTTP to the HTTP interface; nil unless the peer speaks HTTP over TLS.
     var relay: HTTPRelay?
 
     // Sending; see Connection+Sending.swift.
     var responses = ResponseQueue()
     var outQueue = Backlog<OutboundPiece>()
-    /// Bytes of the first piece that are sent.
+    /// How many bytes of the first piece of `outQueue` were already sent.
     var outSkip = 0
     var outMemoryByteCount = 0
-    /// Bytes that were ever queued, and those of them that the kernel has taken.
+    /// Total bytes ever queued for sending. `sentByteCount` of them were written to the socket.
     var queuedByteCount = 0
     var sentByteCount = 0
-    /// As many as fit into what may wait to be sent.
+    /// Queued responses, for the send time metric. The limit on unsent bytes bounds their number.
     var unsentResponses = Backlog<UnsentResponse>()
     var isDirty = false
-    /// The kernel takes nothing more until it says so.
+    /// Whether the socket's send buffer is full. Sending resumes when the socket becomes writable.
     var isBlocked = false
     var closesWhenSent: CloseReason?
 
-    // Time; in nanoseconds of the monotonic clock.
+    // Times for the time-outs, in nanoseconds of the monotonic clock.
     private(set) var lastActivity: UInt64
-    /// When the frame that is not whole began.
+    /// When the incomplete frame, connect or handshake began; nil while the frame time-out is not running.
     var frameBegan: UInt64?
-    /// Since when the kernel has taken nothing.
+    /// Since when the socket has accepted no bytes; nil while sending is not blocked.
     var blockedSince: UInt64?
 
-    /// - Parameter security: nil for plain text.
+    /// Creates a connection on `lane`. Call `begin` to start it.
+    /// - Parameter security: the TLS configuration; nil for plain text.
     init(
         _ socket: Socket, on lane: Lane, _ owner: any ConnectionOwner, isConnecting: Bool,
         security: ConnectionSecurity? = nil
@@ -113,24 +116,24 @@ public final class Connection: @unchecked Sendable {
         if isConnecting { frameBegan = lane.now }
     }
 
-    /// The address on this machine that the peer connected to; nil when the connection has come to an end.
+    /// The local address of the socket; nil once the connection is closed.
     public var localAddress: SocketAddress? { isClosed ? nil : try? socket?.localAddress() }
 
-    /// The subject of the certificate that the peer has shown, as in `CN=alice,O=Example`; nil without one.
+    /// The subject of the peer's certificate, such as `CN=alice,O=Example`; nil if it presented none.
     public var peerSubject: CertificateSubject? { session?.peerSubject ?? socket?.peerSubject }
 
     /// Whether both ends are in this process (`Socket.pair`).
     public let isWithinProcess: Bool
 
-    /// On its lane: no frames come any more, and nothing is sent.
+    /// Whether the connection is closed: nothing is received or sent any more. Read it only on its lane.
     public var isClosed: Bool { phase == .closed }
 
-    /// Requests whose responses are due or wait for an earlier one.
+    /// The number of requests whose response is not complete yet, or waits for an earlier response.
     public var requestsInFlight: Int { responses.count }
 
-    // MARK: Beginning and end
+    // MARK: Opening and closing
 
-    /// Puts the connection on its lane.
+    /// Registers the connection with its lane and the network back end, and waits for the socket.
     func begin() {
         lane.add(self)
         guard let socket else { return }
@@ -144,7 +147,7 @@ public final class Connection: @unchecked Sendable {
         if phase == .connecting { awaitWritable() } else { awaitReadable(isMoreNeeded: false) }
     }
 
-    /// Ends the connection at once: what was not sent is lost.
+    /// Closes the connection immediately. Unsent bytes are discarded.
     public func close(_ reason: CloseReason) {
         invariant(lane.isCurrent, "a connection is closed on another thread than its lane's")
         if phase == .closed { return }
@@ -171,10 +174,10 @@ public final class Connection: @unchecked Sendable {
         for holder in holders { holder.connectionEnded() }
     }
 
-    /// Ends the connection at once, with words for the log.
+    /// Closes the connection immediately, with `words` as the reason in the log.
     public func close(because words: String) { close(.requested(words)) }
 
-    /// Reads no more requests; ends when those that came are answered and the answers are sent.
+    /// Closes gracefully: reads no more requests, and closes once the responses to those in flight are sent.
     public func drain() {
         if phase != .open {
             close(.shutdown)
@@ -192,7 +195,7 @@ public final class Connection: @unchecked Sendable {
 
     func noteActivity() { lastActivity = lane.now }
 
-    /// When the connection runs out of time, as things stand.
+    /// The earliest time at which one of the connection's time-outs expires, given its current state.
     var deadline: UInt64 {
         var deadline = UInt64.max
         if let frameBegan { deadline = frameBegan.adding(milliseconds: frameMilliseconds) }
@@ -205,10 +208,11 @@ public final class Connection: @unchecked Sendable {
         return min(deadline, hoardDeadline)
     }
 
-    /// Whether responses that wait, and what is kept for those to come, take as much memory as they may.
+    /// Whether unsent responses and the memory of waiting requests have reached the connection's limit.
     var holdsMuch: Bool { outMemoryByteCount + responses.memoryByteCount >= settings.pendingOutByteCount }
 
-    /// While memory for responses is short, who keeps much of it waiting and takes nothing has to go.
+    /// When the connection is closed to free response memory. Applies only while that memory is short and the
+    /// connection is inactive and at its own limit (`holdsMuch`).
     private var hoardDeadline: UInt64 {
         guard holdsMuch, lane.arena.isShort else { return .max }
         return lastActivity.adding(milliseconds: Self.hoardMilliseconds)
@@ -221,7 +225,7 @@ public final class Connection: @unchecked Sendable {
         return settings.frameMilliseconds + byteCount * 1000 / Int64(max(settings.leastBytesPerSecond, 1))
     }
 
-    /// The deadline has passed.
+    /// Closes the connection after `deadline` has passed, with the expired time-out as the reason.
     func timeOut() {
         if phase == .connecting { return close(.connectTimedOut) }
         if phase == .http { return close(.http) }
@@ -237,7 +241,7 @@ public final class Connection: @unchecked Sendable {
         close(.idle)
     }
 
-    /// Ends the connection for something that the peer did or left undone, with a line in the log.
+    /// Closes the connection because of a fault, usually the peer's. Counts it and logs a warning.
     func refuse(_ refusal: RefusalReason, _ reason: CloseReason) {
         lane.counters.countRefusal(refusal)
         lane.refusals.write(
@@ -246,7 +250,7 @@ public final class Connection: @unchecked Sendable {
         close(reason)
     }
 
-    // MARK: Asking the back end
+    // MARK: Calls to the network back end
 
     func awaitReadable(isMoreNeeded: Bool) {
         if let channel { lane.backend.awaitReadable(channel, isMoreNeeded: isMoreNeeded) }
@@ -256,7 +260,7 @@ public final class Connection: @unchecked Sendable {
         if let channel { lane.backend.awaitWritable(channel) }
     }
 
-    /// Makes the TLS session.
+    /// Creates and stores the TLS session. Returns nil if the socket is closed.
     func makeSession(_ security: ConnectionSecurity) -> TLSSession? {
         guard let socket else { return nil }
         let made = TLSSession(security.context, on: socket, hostName: security.hostName)
@@ -264,7 +268,7 @@ public final class Connection: @unchecked Sendable {
         return made
     }
 
-    /// The handshake is done: from now on the back end decrypts.
+    /// Makes the network back end decrypt all further input. Called when the TLS handshake is done.
     func noteSecured(_ session: TLSSession) {
         if let channel { lane.backend.secure(channel, with: session) }
     }

@@ -1,24 +1,25 @@
 internal import Base
 public import SystemIO
 
-/// How many connections a node has, in all and from each address. Any thread.
+/// Counts the connections of a node, in total and per address, and enforces their limits. Thread-safe.
 public final class ConnectionLimits: Sendable {
-    /// The bounds; changes hold for the connections to come.
+    /// The connection limits. Changes apply only to new connections.
     public struct Settings: Sendable, Equatable {
-        /// Of the node (max.connections).
+        /// The maximum number of connections of the node (max.connections).
         public var total: Int
-        /// Of one address (max.connections.per.ip), and of certain ones (max.connections.per.ip.overrides).
+        /// The maximum number of connections from one address (max.connections.per.ip). `overrides` replaces
+        /// it for single addresses (max.connections.per.ip.overrides).
         public var perAddress: Int
         public var overrides: [HostAddress: Int]
-        /// New ones of the node in a second (max.connection.creation.rate); more wait in the kernel's queue.
-        /// Nil: any number.
+        /// The maximum new connections per second of the node (max.connection.creation.rate); nil for no
+        /// limit. Further connections wait in the kernel's accept queue.
         public var rate: Double?
-        /// New ones of one address in a second, and of certain ones (connection_creation_rate); more are
-        /// refused. Nil: any number.
+        /// The maximum new connections per second from one address (connection_creation_rate); nil for no
+        /// limit. Further connections are refused. `addressRates` replaces it for single addresses.
         public var ratePerAddress: Double?
         public var addressRates: [HostAddress: Double] = [:]
-        /// Listeners to which `total` and `rate` do not apply, so that clients cannot lock the nodes out
-        /// (KIP-402). Their connections are counted all the same.
+        /// Listeners to which `total` and `rate` do not apply, so that clients cannot lock out other nodes
+        /// (KIP-402). Their connections still count towards the total.
         public var exemptListeners: Set<String> = []
         /// Addresses to which no limit applies.
         public var exemptAddresses: Set<HostAddress> = []
@@ -52,7 +53,8 @@ public final class ConnectionLimits: Sendable {
         var arrivalsByHost: [HostAddress: ArrivalRate] = [:]
     }
 
-    /// Addresses whose rates are remembered; then all begin anew, so that memory is bounded.
+    /// The maximum number of addresses with a tracked connection rate. When it is reached, all rates are
+    /// reset, which bounds memory.
     private static let rememberedAddressCount = 10_000
 
     private let state: Locked<State>
@@ -64,12 +66,12 @@ public final class ConnectionLimits: Sendable {
         set { state.withLock { $0.settings = newValue } }
     }
 
-    /// Connections there are.
+    /// The number of open connections.
     public var count: Int { state.withLock { $0.total } }
 
-    /// Counts a connection from `host`.
+    /// Checks a new connection from `host` against the limits, and counts it if it is allowed.
     /// - Parameter now: nanoseconds of the monotonic clock.
-    /// - Returns: why it may not be, and then it is not counted.
+    /// - Returns: the reason to refuse the connection, or nil if it is admitted.
     func admit(_ host: HostAddress, at listener: String, now: UInt64) -> RefusalReason? {
         state.withLock { state in
             if let rate = state.settings.rate(for: host) {
@@ -93,8 +95,8 @@ public final class ConnectionLimits: Sendable {
         }
     }
 
-    /// Counts an arrival, whatever became of it.
-    /// - Returns: for how many nanoseconds the next one has to wait.
+    /// Counts a new connection against the node's connection rate, even if it is then refused.
+    /// - Returns: how many nanoseconds the listener must wait before it accepts the next one.
     func noteArrival(from host: HostAddress, at listener: String, now: UInt64) -> UInt64 {
         state.withLock { state in
             guard let rate = state.settings.rate, !state.settings.isExemptFromNodeLimits(host, at: listener)
@@ -113,14 +115,14 @@ public final class ConnectionLimits: Sendable {
     }
 }
 
-/// How fast connections come in: a second's worth may come at once, and the rest as time goes by.
+/// A token bucket that limits the rate of new connections. It allows a burst of one second's quota.
 struct ArrivalRate: Sendable {
-    /// How many may come now; nil at the beginning, when it is a second's worth.
+    /// The tokens in the bucket; nil before the first use, when the bucket is full.
     private var left: Double?
     private var lastTime: UInt64 = 0
 
-    /// Takes one.
-    /// - Returns: false when it comes too early, and then it is not taken.
+    /// Takes a token for one new connection.
+    /// - Returns: false if the bucket has no token.
     mutating func take(_ perSecond: Double, now: UInt64) -> Bool {
         refill(perSecond, now: now)
         guard let known = left, known >= 1 else { return false }
@@ -128,11 +130,11 @@ struct ArrivalRate: Sendable {
         return true
     }
 
-    /// How long the next one has to wait, in nanoseconds.
+    /// The nanoseconds until the bucket has a token for the next connection.
     mutating func wait(_ perSecond: Double, now: UInt64) -> UInt64 {
         refill(perSecond, now: now)
         let missing = 1 - (left ?? 0)
-        // A quota may be so close to 0 that the wait fits no integer.
+        // A rate close to 0 can give a wait that overflows UInt64.
         return missing > 0 ? UInt64(exactly: (missing / perSecond * 1e9).rounded(.up)) ?? .max : 0
     }
 

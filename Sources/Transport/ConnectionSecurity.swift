@@ -3,7 +3,7 @@ public import SystemIO
 /// What a connection needs for TLS.
 public struct ConnectionSecurity: Sendable {
     public let context: TLSContext
-    /// The name or address of the server that its certificate must have; nil on the listening side.
+    /// The host name or address that the server's certificate must match; nil on the server side.
     public let hostName: String?
 
     public init(_ context: TLSContext, hostName: String? = nil) {

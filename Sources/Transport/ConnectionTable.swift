@@ -1,9 +1,9 @@
 internal import Base
 
-/// The connections of a lane, and when the next of them runs out of time.
+/// The connections of a lane, and the timer that checks their time-outs.
 struct ConnectionTable {
     private(set) var all = ContiguousArray<Connection>()
-    /// When the connections are looked through next; nil when no timer runs for it.
+    /// When the connections are next checked for time-outs; nil if no check is scheduled.
     private(set) var sweepDeadline: UInt64?
     private var sweepTimer: TimerID?
 
@@ -34,7 +34,7 @@ struct ConnectionTable {
 }
 
 extension Lane {
-    /// Time-outs are looked after together, not by a timer for each connection; at most so often.
+    /// The minimum interval between time-out checks. One timer checks all connections of the lane.
     private static let sweepMilliseconds: Int64 = 50
 
     func add(_ connection: Connection) {
@@ -51,7 +51,8 @@ extension Lane {
         if isDraining && connections.count == 0 { stop() }
     }
 
-    /// Sees to it that time-outs are looked for at `deadline` at the latest, or soon after.
+    /// Schedules a check of all connections for time-outs at `deadline` or soon after, unless an earlier
+    /// check is scheduled.
     func sweep(by deadline: UInt64) {
         if let known = connections.sweepDeadline, known <= deadline { return }
         if deadline == .max { return }
@@ -64,7 +65,7 @@ extension Lane {
     private func sweepNow() {
         _ = connections.noteSweep(nil, at: nil)
         var next = UInt64.max
-        // From the end, as closing puts the last in the place of the one that goes.
+        // Iterate backwards: closing a connection moves the last one into its slot.
         var index = connections.count - 1
         while index >= 0 {
             if index < connections.count {
@@ -79,8 +80,8 @@ extension Lane {
 }
 
 extension Lane {
-    /// Lets the connections come to their end, and then the lane: at once where nothing is in flight, after
-    /// `milliseconds` at the latest.
+    /// Shuts the lane down gracefully: each connection closes when it has no requests in flight, or after
+    /// `milliseconds` at the latest. Then the lane stops.
     func drain(milliseconds: Int64) {
         isDraining = true
         var index = connections.count - 1

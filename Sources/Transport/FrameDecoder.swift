@@ -1,38 +1,38 @@
 internal import Base
 internal import SystemIO
 
-/// Finds the frames in a stream of bytes: four bytes of length, the highest first, then so many bytes.
+/// Splits a byte stream into frames. A frame is a four-byte big-endian length followed by that many bytes.
 ///
-/// Holds the bytes of a length that is not whole, and the frame that is being received into memory of its
-/// own. Looks only at lengths, and copies nothing but what it is told to.
+/// The decoder keeps only an incomplete length prefix and the length of the current frame. It never reads or
+/// copies frame bodies.
 struct FrameDecoder {
-    /// What comes next in a range of bytes.
+    /// The result of decoding the next frame from a range of bytes.
     enum Step: Equatable {
-        /// All bytes were looked at; more are needed.
+        /// The bytes ended before a length prefix was complete.
         case needsBytes
-        /// A whole frame lies at `range`; the next begins behind it.
+        /// The body of a complete frame is at `range`. The next frame follows it.
         case frame(range: Range<Int>)
-        /// A frame of `byteCount` bytes begins at `position` and does not end in these bytes.
+        /// A frame body of `byteCount` bytes begins at `position`, but has not been received completely.
         case partial(position: Int, byteCount: Int)
-        /// The length is negative or more than allowed.
+        /// The length prefix is negative or exceeds the maximum frame size.
         case badLength(Int32)
     }
 
     private(set) var maximumByteCount: Int
     private var headerByteCount = 0
     private var header: UInt32 = 0
-    /// The length of the frame that comes, once it is known and until the frame is taken.
+    /// The length of the current frame; nil until its length prefix is decoded and after it is complete.
     private(set) var frameByteCount: Int?
 
     init(maximumByteCount: Int) { self.maximumByteCount = min(maximumByteCount, Int(Int32.max)) }
 
-    /// Holds for the frames whose lengths are still to come.
+    /// Sets the maximum frame size. It applies to frames whose length prefix is not decoded yet.
     mutating func limitFrames(byteCount: Int) { maximumByteCount = min(byteCount, Int(Int32.max)) }
 
-    /// Whether the beginning of a length was seen, or a length and not its frame.
+    /// Whether a frame is partly received, even if only a part of its length prefix.
     var isWithinFrame: Bool { headerByteCount > 0 || frameByteCount != nil }
 
-    /// Looks at the bytes of `buffer` from `position` on.
+    /// Decodes the next frame in `buffer` from `position` to `end`, and advances `position`.
     mutating func next(_ buffer: IOBuffer, _ position: inout Int, end: Int) -> Step {
         if frameByteCount == nil {
             if headerByteCount == 0 && end - position >= 4 {
@@ -61,6 +61,6 @@ struct FrameDecoder {
         return .partial(position: position, byteCount: byteCount)
     }
 
-    /// The frame that was begun has been received some other way.
+    /// Ends a `partial` frame, after the caller has received the rest into a separate buffer.
     mutating func finishFrame() { frameByteCount = nil }
 }

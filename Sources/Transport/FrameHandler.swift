@@ -4,18 +4,18 @@ public import SystemIO
 public enum CloseReason: Sendable, Equatable, CustomStringConvertible {
     case peerFinished
     case failed(Errno)
-    /// The owner asked for it, with words for the log.
+    /// The connection's owner closed it. The string is the reason for the log.
     case requested(String)
     case idle
-    /// A frame was begun and not finished in time.
+    /// The peer began a frame and did not finish it within the time-out.
     case frameTooSlow
-    /// The peer did not take what waited to be sent.
+    /// The peer read none of the pending bytes within the stall time-out.
     case stalled
-    /// Memory for responses was short, and the peer had much of it and did not take it.
+    /// Response memory was short, and this connection held much of it while its peer did not read.
     case memoryShort
-    /// A frame of more bytes than allowed, or of a negative number of them, was announced.
+    /// A frame's length prefix was negative or exceeded the maximum frame size.
     case badLength(Int32)
-    /// A file that was being sent is shorter than it was.
+    /// The file at this path was truncated while a region of it was queued for sending.
     case shortFile(String)
     case http
     case tlsNotConfigured
@@ -23,7 +23,7 @@ public enum CloseReason: Sendable, Equatable, CustomStringConvertible {
     case tlsRequired
     case tlsFailed(TLSFailure)
     case shutdown
-    /// A connection that the process began did not come about in time.
+    /// An outgoing connection was not established within its time-out.
     case connectTimedOut
 
     public var description: String {
@@ -47,49 +47,49 @@ public enum CloseReason: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What stands above the transport: takes the frames that come in at a listener. One object for each lane;
-/// all calls come on that lane's thread.
+/// Handles the frames that arrive at a listener. Each lane has its own handler, and calls it only on that
+/// lane.
 public protocol FrameHandler: AnyObject {
-    /// The first bytes of a connection have shown that it speaks in frames.
+    /// Called for a new connection, once its first bytes show that it sends frames and not HTTP.
     func connectionOpened(_ connection: Connection)
 
-    /// A whole frame, without its length. Its bytes stay as they are for as long as somebody holds the slice;
-    /// who holds it for long holds memory that other requests need.
-    /// - Parameter ticket: to be completed exactly once, now or later.
+    /// Handles a complete frame, without its length prefix. The bytes stay valid as long as the slice is
+    /// retained, but a retained slice occupies memory that other requests need.
+    /// - Parameter ticket: must be completed exactly once, now or later.
     func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket)
 
-    /// No more frames come, and tickets that are not completed need not be. Called once for each opened
-    /// connection.
+    /// Called once when an opened connection closes. Its open tickets no longer need to be completed.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason)
 }
 
 /// Takes over connections whose first bytes are HTTP.
 public protocol HTTPHandler: AnyObject, Sendable {
-    /// Called on a lane. Nothing of what the peer has sent was taken off the socket, which does not block.
-    /// - Parameter listener: the name of the listener that it came in at.
+    /// Takes over the non-blocking socket of an HTTP connection, with all input unread. Called on a lane.
+    /// - Parameter listener: the name of the listener that accepted the connection.
     func adopt(_ socket: Socket, listener: String)
 }
 
-/// What the first four bytes of a connection say about it.
+/// The protocol of a connection, detected from its first four bytes.
 enum FirstBytes {
     case frames, http, tls, tooFew
 
+    /// Detects the protocol from the first bytes of a connection.
     /// - Parameters:
-    ///   - bytes: the first in the highest byte.
-    ///   - count: how many of them there are.
+    ///   - bytes: up to four bytes, big-endian: the first is the highest byte.
+    ///   - count: how many of the bytes have arrived.
     static func classify(_ bytes: UInt32, count: Int) -> FirstBytes {
-        // What fewer bytes than four rule out need not be waited for: only methods and TLS begin like this.
+        // Wait for more bytes only if the first one could begin an HTTP method or a TLS handshake.
         if count < 4 {
             let first = UInt8(truncatingIfNeeded: bytes >> 24)
             return first == 0x16 || methods.contains { UInt8($0 >> 24) == first } ? .tooFew : .frames
         }
         if methods.contains(bytes) { return .http }
-        // A handshake record of TLS 1.x or SSL 3: as a length of a first frame it would be 352 MiB.
+        // 0x1603 begins a handshake record of TLS 1.x or SSL 3. As a frame length it would be 352 MiB.
         return bytes >> 16 == 0x1603 ? .tls : .frames
     }
 
-    /// `GET `, `HEAD`, `POST`, `PUT `, `DELE`TE, `OPTI`ONS, `PATC`H, `TRAC`E, `CONN`ECT, and `PRI ` of
-    /// HTTP/2. As lengths of frames they would all be more than a gigabyte.
+    /// The first four bytes of HTTP requests: `GET `, `HEAD`, `POST`, `PUT `, `DELE`TE, `OPTI`ONS, `PATC`H,
+    /// `TRAC`E, `CONN`ECT, and `PRI ` of HTTP/2. As frame lengths they would all exceed a gigabyte.
     private static let methods: [UInt32] = [
         0x4745_5420, 0x4845_4144, 0x504F_5354, 0x5055_5420, 0x4445_4C45, 0x4F50_5449, 0x5041_5443,
         0x5452_4143, 0x434F_4E4E, 0x5052_4920,

@@ -1,16 +1,17 @@
 internal import SystemIO
 internal import TextFormats
 
-/// The head of an HTTP request that nobody here serves: looked through for its end, and answered.
+/// Finds the end of an HTTP request head on a listener without an HTTP interface, which responds with 404.
 struct HTTPHead {
-    /// A head that is longer is answered all the same.
+    /// After this many bytes the response is sent even if the request head has not ended.
     static let byteLimit = 16 << 10
 
-    /// How many bytes of the empty line have been seen.
+    /// How many bytes of the CR LF CR LF that ends the head have been matched.
     private var matched = 0
     private var byteCount = 0
 
-    /// - Returns: whether the head is at its end, or too long.
+    /// Scans the next bytes of the request.
+    /// - Returns: whether the head has ended or has reached `byteLimit`.
     mutating func take(_ slice: BufferSlice) -> Bool {
         var position = slice.range.lowerBound
         while position < slice.range.upperBound {
@@ -28,7 +29,7 @@ struct HTTPHead {
         return byteCount >= Self.byteLimit
     }
 
-    /// The answer to every request.
+    /// The 404 response that every HTTP request gets.
     static let answer: [UInt8] = {
         var json = JSONText()
         json.object { json in

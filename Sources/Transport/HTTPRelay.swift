@@ -1,20 +1,20 @@
 internal import Base
 internal import SystemIO
 
-/// Carries HTTP between a connection with TLS and the HTTP interface, which reads and writes a socket of its
-/// own: one end of a pair within the process. On the connection's lane.
+/// Forwards HTTP between a TLS connection and the HTTP interface, which reads and writes plain text on one
+/// end of an in-process socket pair. Runs on the connection's lane.
 ///
-/// | direction | what is held at most |
+/// | direction | buffers at most |
 /// | --- | --- |
-/// | to the HTTP interface | what one receive has brought; the next follows when it is taken |
-/// | to the peer | `waitingByteCount`; then nothing more is read from the HTTP interface |
+/// | to the HTTP interface | the bytes of one receive; the next receive starts when they are written |
+/// | to the peer | `waitingByteCount`; then reading from the HTTP interface stops |
 final class HTTPRelay: ChannelHandler {
-    /// The connection with TLS, which holds this object.
+    /// The TLS connection. Weak, because it owns this relay.
     private weak var connection: Connection?
     private let lane: Lane
     private var inner: Socket?
     private var channel: ChannelID?
-    /// What the HTTP interface has not taken yet.
+    /// Decrypted bytes that could not be written to the HTTP interface yet.
     private var rest: BufferSlice?
     private var isReading = false
 
@@ -22,7 +22,8 @@ final class HTTPRelay: ChannelHandler {
     private static let waitingByteCount = 256 << 10
     private static let retryMilliseconds: Int64 = 10
 
-    /// - Parameter inner: the end of the pair that does not belong to the HTTP interface.
+    /// Registers the relay with the lane's network back end.
+    /// - Parameter inner: the relay's end of the socket pair; the HTTP interface has the other end.
     init(_ connection: Connection, _ inner: Socket) throws(IOError) {
         self.connection = connection
         lane = connection.lane
@@ -30,13 +31,13 @@ final class HTTPRelay: ChannelHandler {
         channel = try lane.backend.add(inner, self)
     }
 
-    /// Begins to carry.
+    /// Starts forwarding in both directions.
     func start() {
         read()
         connection?.receiveHTTP()
     }
 
-    /// Ends the HTTP interface's connection.
+    /// Closes the relay's end of the socket pair, which ends the connection for the HTTP interface.
     func end() {
         if let channel { lane.backend.remove(channel) }
         channel = nil
@@ -46,7 +47,7 @@ final class HTTPRelay: ChannelHandler {
 
     // MARK: To the HTTP interface
 
-    /// Passes decrypted bytes on, and asks for more when all are taken.
+    /// Writes decrypted bytes to the HTTP interface. Receives more from the peer once all are written.
     func take(_ slice: BufferSlice) {
         guard let inner else { return }
         switch inner.sendNow([slice], skip: 0, moreFollows: false) {
@@ -73,7 +74,7 @@ final class HTTPRelay: ChannelHandler {
 
     // MARK: To the peer
 
-    /// The connection has sent something.
+    /// Resumes reading from the HTTP interface after the connection has sent bytes to the peer.
     func noteSent() { read() }
 
     private func read() {
@@ -97,7 +98,7 @@ final class HTTPRelay: ChannelHandler {
 
     func channelReadable() {}
 
-    /// The HTTP interface has closed its end: what it has written is still sent.
+    /// Called when the HTTP interface has closed its end. Its queued output is still sent to the peer.
     func channelEnded(_ error: Errno?) { finish() }
 
     private func finish() {

@@ -1,21 +1,23 @@
 internal import Base
 internal import SystemIO
 
-/// Work for a lane that sleeps, done by who brings it.
+/// Visits: a lane that submits work to a sleeping lane runs that work on its own thread, which is cheaper
+/// than waking the other thread. The door is the lock that grants access to a lane's state.
 ///
-/// | the lane | who holds its door | what another lane does that has work for it |
+/// | the target lane | its door is held by | the submitting lane |
 /// | --- | --- | --- |
-/// | runs | its own thread | puts it into the inbox, which is looked at before the lane sleeps |
-/// | sleeps | nobody | visits: takes the door, does the work, ends the turn for it, leaves |
-/// | is visited | the visitor | puts it into the inbox, which the visitor looks at before it leaves |
-/// | has slept, and is visited | the visitor | the same; the lane waits at its door |
+/// | runs | its own thread | adds the work to the inbox, which the lane checks before it sleeps |
+/// | sleeps | no thread | visits: locks the door, runs the work, finishes the turn, unlocks |
+/// | is being visited | the visitor | adds the work to the inbox, which the visitor checks before it leaves |
+/// | wakes during a visit | the visitor | does the same; the lane's thread waits for the door |
 ///
-/// A visitor does all of a turn but what belongs to the lane's own thread: the wait for the network, the
-/// append queue's requests, work that was submitted for that thread, timers. If any of these is left, the
-/// lane is woken, as it is when it cannot be visited.
+/// A visitor runs a whole turn except for the parts that need the lane's own thread: waiting for the network,
+/// requests of the append queue, work submitted without `mayVisit`, and timers. If any of these is pending,
+/// or the lane cannot be visited, its thread is woken.
 extension Lane {
-    /// Visits or wakes those that were given work in this turn.
-    /// - Returns: whether any was visited, and may have answered.
+    /// For each sleeping lane that this lane gave work in this turn: runs the work on this thread (a visit),
+    /// or wakes that lane.
+    /// - Returns: whether any lane was visited. It may have submitted work back to this lane.
     @discardableResult
     func seeToSleepers() -> Bool {
         var hasVisited = false
@@ -25,20 +27,21 @@ extension Lane {
         return hasVisited
     }
 
-    /// - Returns: whether the work was done; else the lane's own thread does it.
+    /// Runs this sleeping lane's submitted work on the calling thread, if that is possible.
+    /// - Returns: whether the work was run. If not, the lane's own thread runs it.
     private func visit() -> Bool {
         guard door.tryAcquire() else {
             wakeUp()
             return false
         }
-        // Awake: it has not begun, has ended, or is about to take its door.
+        // The door is free but the lane is not asleep: it has not started, has stopped, or is waking up.
         guard isAsleep.exchange(false, ordering: .sequentiallyConsistent) else {
             door.release()
             return false
         }
         let hasWorked = isFreeForVisitors
         if hasWorked { workAsVisitor() }
-        // First say that it sleeps, then look, as the lane itself does.
+        // Set `isAsleep` before checking for work, as in `prepareWait`, so that no wake-up is lost.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         let mustRise = needsOwnThread
         door.release()
@@ -46,8 +49,9 @@ extension Lane {
         return hasWorked
     }
 
-    /// Whether what waits is little, and none of it for the lane's own thread. While requests of its append
-    /// queue are under way it would have to be woken soon, and whoever fails may have to wait for them.
+    /// Whether another thread may run this lane's inbox: it holds little work, and none that needs the lane's
+    /// own thread. False while appends are in flight: the lane must wake for them soon anyway, and work that
+    /// fails may have to wait for them.
     private var isFreeForVisitors: Bool {
         if let appendQueue, appendQueue.pendingCount > 0 { return false }
         return inbox.withLock {
@@ -55,7 +59,8 @@ extension Lane {
         }
     }
 
-    /// Pieces of work that one visit does: for more a waking is cheap, and two cores do them sooner.
+    /// The maximum number of closures that a visiting thread runs for a sleeping lane. For more, a wake-up is
+    /// worth its cost, and two cores finish sooner.
     private static let visitLimit = 8
 
     private func workAsVisitor() {
@@ -70,17 +75,19 @@ extension Lane {
             runInbox()
             turnEnded()
             sendAll()
-            // Whom it visits in its turn may answer.
+            // Repeat, because the lanes that this lane visits may submit work back to it.
         } while seeToSleepers() && roundsLeft > 0 && isFreeForVisitors
         knownNow = nil
         isVisited = false
         owner.store(ownThread, ordering: .relaxed)
     }
 
-    /// A fetch goes to other lanes and back; what takes longer is not worth the visitor's time.
+    /// How often one visit may run the inbox. Enough for a fetch to go to other lanes and back; longer
+    /// exchanges would delay the visitor's own work.
     private static let visitRounds = 4
 
-    /// Whether something is left that does not wait until the lane wakes by itself.
+    /// Whether the lane's thread must be woken after a visit, because pending work or a new timer cannot wait
+    /// until its sleep ends.
     private var needsOwnThread: Bool {
         if mustLookAgain || !dirty.isEmpty || !resumable.isEmpty || backend.isOwed { return true }
         if let appendQueue, appendQueue.pendingCount > 0 { return true }
@@ -89,7 +96,8 @@ extension Lane {
     }
 }
 
-/// Who holds it touches the lane: its own thread, but for the time that it sleeps in the kernel.
+/// The lock that grants access to a lane's state. The lane's own thread holds it, except while it sleeps in
+/// the kernel; then another lane can take it to run work for this one.
 final class LaneDoor: WaitObserver {
     private let lock = HandLock()
 

@@ -2,110 +2,112 @@ public import Base
 internal import Synchronization
 public import SystemIO
 
-/// One thread, one event loop: owns connections, timers and whatever of the program belongs to it.
+/// An event loop on one thread. It owns connections, timers and a share of the program's state.
 ///
-/// Everything is called on the lane's thread, which is the first that calls `run` or `turn`, but for
-/// `submit`, `stop` and the counters. A turn: wait in the kernel, deliver what the network brought, run what
-/// other threads submitted, fire timers, `turnEnded`, send what there is to send. A lane with nothing to do
-/// sleeps in the kernel.
+/// Except for `submit`, `stop` and the counters, use a lane only on its thread: the first that calls `run` or
+/// `turn`. A turn is one iteration of the loop: wait in the kernel, deliver network events, run submitted
+/// work, fire timers, call `turnEnded`, send queued output. An idle lane sleeps in the kernel.
 ///
-/// A lane that sleeps may be visited: another one that has work for it does it on its own thread, for the
-/// sleeper, because waking a core costs more than most of that work (see Lane+Visiting.swift).
+/// A sleeping lane may be visited: another lane that has work for it runs that work on its own thread,
+/// because waking a core costs more than most such work (see Lane+Visiting.swift).
 public final class Lane: @unchecked Sendable {
-    // @unchecked: what changes is touched only by who holds `door`, which is the lane's thread or a visitor
-    // (`isCurrent`), but for the inbox, which has a lock, and the atomics.
+    // @unchecked: mutable state is accessed only by the thread that holds `door`, the lane's own or a
+    // visitor's (`isCurrent`). The exceptions are the inbox, which has a lock, and the atomics.
 
     public let index: Int
     public let timeSource: any TimeSource
     public let log: Logger
     public let counters = LaneCounters()
-    /// How long responses waited until the kernel had taken them, by `ResponseTicket.kind`; 0 for those that
-    /// it took in the turn in which they were complete.
+    /// Histograms of the time from queuing a response until it is written to the socket, one for each
+    /// `ResponseTicket.kind`. A response that is written in the turn in which it was queued counts as 0.
     public internal(set) var sendTimes = HistogramTable(
         rowCount: Int(UInt8.max) + 1, bounds: HistogramTable.durations)
-    /// Memory of requests, shared with the other lanes of the group.
+    /// The buffer pool for received requests, shared by all lanes of the `LaneGroup`.
     public let requestMemory: BufferPool
-    /// Called at the end of every turn that brought anything, before what is due is sent: what was collected
-    /// in the turn is flushed here.
+    /// Called at the end of every turn of the event loop, before queued output is sent. Flush work that was
+    /// batched during the turn here.
     public var turnEnded: () -> Void = {}
 
-    /// Called once, when `run` comes to its end: whatever the lane owns is closed here, on its thread.
+    /// Called once on the lane's thread when `run` ends, to close the resources that the lane owns.
     public var ended: () -> Void = {}
 
-    /// Begins a connection that the program opens. A simulation puts its own network here.
+    /// Starts an outgoing connection. Simulations replace this closure to use their own network.
     public var connect: (SocketAddress, SocketOptions) throws(IOError) -> Socket = {
         (address, options) throws(IOError) in try Socket.beginConnecting(to: address, options: options)
     }
 
     let backend: any NetworkBackend
     private let wake: EventDescriptor
-    /// The thread that the lane is touched by.
+    /// The identity of the thread that may currently access the lane: its own, or a visiting lane's.
     let owner = Atomic<UInt>(0)
-    /// Held by that thread; not by the lane's own while it sleeps.
+    /// The lock on the lane's state. The lane's own thread releases it while it sleeps.
     let door = LaneDoor()
-    /// What wakes the lane has a signal to send.
+    /// Whether the lane sleeps or is about to, so that waking it requires a signal on its eventfd.
     let isAsleep = Atomic<Bool>(false)
     let isStopping = Atomic<Bool>(false)
-    /// The calling thread is another lane's.
+    /// Whether another lane's thread is currently running this lane's work (a visit).
     public internal(set) var isVisited = false
-    /// When a lane that sleeps wakes by itself.
+    /// When the sleeping lane wakes for its next timer, in nanoseconds of the monotonic clock.
     var sleepDeadline = UInt64.max
-    /// Connections that were handed to the lane and not closed since.
+    /// The number of open connections assigned to this lane, for balancing new ones between lanes.
     private let load = Atomic<Int>(0)
     let inbox = Locked(Inbox())
     var working = Backlog<Work>()
     var timers = LaneTimers()
     var knownNow: UInt64?
     var mustLookAgain = false
-    /// In `turnEnded`: the turn has brought nothing from the network or other threads.
+    /// Whether the current turn had no network events and no submitted work. Valid in `turnEnded`.
     public internal(set) var isQuiet = false
     private var watches: [DescriptorWatch] = []
     private(set) var appendQueue: (any AppendQueue)?
     private var pollAppendQueue: () -> Void = {}
 
-    /// Connections with something to send, and such that may go on reading; those noted in a turn, and those
-    /// that are being worked off.
+    /// Connections with output to send at the end of the turn; `resumable` lists those that may read again.
+    /// Each list is swapped with a second array while it is processed, so that it can take new entries.
     private(set) var dirty = ContiguousArray<Connection>()
     private var sending = ContiguousArray<Connection>()
     private(set) var resumable = ContiguousArray<Connection>()
     private var resuming = ContiguousArray<Connection>()
-    /// Lanes that were found asleep when they were given work, and are to be visited or woken.
+    /// Sleeping lanes to which this lane has submitted work, and which it must still visit or wake.
     var sleepers = ContiguousArray<Lane>()
-    /// Those that want memory, the first come first.
+    /// Connections that wait for request memory, in order of arrival.
     private var starving = Backlog<Connection>()
     var connections = ConnectionTable()
     var arena: OutboundArena
-    /// What the next send takes; kept for its room.
+    /// The slices for the next send call. Kept between calls to reuse the array's capacity.
     var scratch = ContiguousArray<BufferSlice>()
-    /// Where pieces are put together that share records of TLS. Used within one call.
+    /// The buffer in which small pieces are gathered into TLS records. Its content is valid for one call
+    /// only.
     lazy var encryptionRoom = IOBuffer(byteCount: Connection.encryptedByteCount)
     let refusals: BoundedLog
-    /// The last lines about refused connections, oldest first.
+    /// The most recent log lines about refused connections, oldest first.
     public var recentRefusals: [BoundedLog.Line] { refusals.recentLines }
-    /// Connections come to their end, and then the lane does.
+    /// Whether the lane is shutting down: it stops when its last connection has closed.
     var isDraining = false
 
-    /// A closure that is itself the element of a generic container is wrapped in another one, with an
-    /// allocation, on its way in and on its way out.
+    /// A submitted closure. The struct saves allocations: Swift wraps a bare closure in another one each time
+    /// it enters or leaves a generic container.
     struct Work: Sendable {
         let run: @Sendable () -> Void
     }
 
     struct Inbox: Sendable {
         var work = Backlog<Work>()
-        /// Some of it is for the lane's own thread.
+        /// Whether some of the work must run on the lane's own thread, not on a visiting lane's.
         var isOwnThreads = false
         var isClosed = false
     }
 
-    /// Closures that may wait for the lane: above what all connections with all their requests can cause.
+    /// The maximum number of submitted closures that may wait for a lane. It is higher than the requests of
+    /// all connections together can cause.
     public static let inboxLimit = 1 << 22
 
+    /// Creates a lane. It does nothing until a thread calls `run` or `turn`.
     /// - Parameters:
-    ///   - requestMemory: bounds the memory of requests.
-    ///   - responseMemory: memory of small responses.
-    ///   - logsBackend: says in the log which back end was chosen.
-    /// - Throws: when the kernel refuses the back end, or a descriptor.
+    ///   - requestMemory: the pool that bounds the memory of received requests.
+    ///   - responseMemory: the pool for small responses.
+    ///   - logsBackend: whether to log which network back end was chosen.
+    /// - Throws: if the kernel refuses the back end or a file descriptor.
     public init(
         index: Int, backend choice: NetworkChoice, requestMemory: BufferPool, responseMemory: BufferPool,
         timeSource: any TimeSource, log: Logger, logsBackend: Bool = true
@@ -119,7 +121,7 @@ public final class Lane: @unchecked Sendable {
         backend = try NetworkBackends.make(choice, pool: requestMemory, log: logsBackend ? log : .silent)
         wake = try EventDescriptor()
         scratch.reserveCapacity(Socket.slicesPerSend)
-        // Never taken off: each signal is told of, and that is all it has to say.
+        // The eventfd is never read: it is edge-triggered, and only wakes the lane.
         try watch(wake.descriptor, changesOnly: true) {}
     }
 
@@ -128,26 +130,26 @@ public final class Lane: @unchecked Sendable {
     /// Whether the calling thread is the lane's.
     public var isCurrent: Bool { owner.load(ordering: .relaxed) == JoinableThread.currentIdentity }
 
-    /// Has `work` run on the lane, after what was submitted before. A sleeping lane is woken once, however
-    /// much is submitted until it looks.
-    /// - Returns: false, and `work` will not run, when the lane has stopped or as much waits as may.
+    /// Queues `work` to run on the lane, in order of submission. A sleeping lane is woken only once, however
+    /// many closures are submitted before it runs.
+    /// - Returns: false if the lane has stopped or its inbox is full. Then `work` never runs.
     public func submit(_ work: @escaping @Sendable () -> Void) -> Bool {
         let isTaken = put(work)
         if isTaken { wakeUp() }
         return isTaken
     }
 
-    /// The same from the thread of another lane, the `sender`, which wakes this one when it has looked at all
-    /// that its turn brought: however much it hands over, and gets back, costs one waking. Waking a sleeping
-    /// core costs as much as appending a batch.
-    /// - Parameter mayVisit: the work is short, and may be done for this lane on the sender's thread if this
-    ///   one sleeps; then nobody is woken.
+    /// Queues `work` from another lane, `sender`, which defers the wake-up until it has handled the events of
+    /// its turn. All work that it submits in that turn then shares one wake-up, which costs as much as
+    /// appending a batch.
+    /// - Parameter mayVisit: true for short work that the sender's thread may run itself if this lane sleeps.
+    ///   That saves the wake-up.
     public func submit(
         from sender: Lane, mayVisit: Bool = false, _ work: @escaping @Sendable () -> Void
     ) -> Bool {
         invariant(sender.isCurrent, "lane \(index) is given work by another thread than its sender's")
         let isTaken = put(work, mayVisit: mayVisit)
-        // One that is awake looks into its inbox before it sleeps.
+        // A lane that is awake needs no wake-up: it checks its inbox before it sleeps.
         if isTaken && mustBeWoken { sender.noteSleeper(self) }
         return isTaken
     }
@@ -172,8 +174,8 @@ public final class Lane: @unchecked Sendable {
         if isAsleep.exchange(false, ordering: .sequentiallyConsistent) { wake.signal() }
     }
 
-    /// Ends `run` after the turn that is under way. What was submitted until then is done; what is submitted
-    /// later is refused.
+    /// Makes `run` return after the current turn. Work submitted until then still runs; later work is
+    /// refused.
     public func stop() {
         isStopping.store(true, ordering: .sequentiallyConsistent)
         wakeUp()
@@ -189,21 +191,21 @@ public final class Lane: @unchecked Sendable {
         return now
     }
 
-    /// Calls `handler` once at the first turn at or after `deadline`, in nanoseconds of the monotonic clock.
+    /// Calls `handler` once, in the first turn at or after `deadline` (nanoseconds of the monotonic clock).
     public func schedule(at deadline: UInt64, _ handler: any TimerHandler, tag: UInt64 = 0) -> TimerID {
         timers.add(deadline, handler, tag)
     }
 
-    /// Calls `body` once after so many milliseconds.
+    /// Calls `body` once after `delay` milliseconds.
     @discardableResult
     public func schedule(afterMilliseconds delay: Int64, _ body: @escaping () -> Void) -> TimerID {
         schedule(at: moment(afterMilliseconds: delay), ClosureTimer(body))
     }
 
-    /// Does nothing when the timer has fired or was cancelled.
+    /// Cancels a timer. Does nothing if it has already fired or was cancelled.
     public func cancel(_ timer: TimerID) { timers.cancel(timer) }
 
-    /// `now` and so many milliseconds.
+    /// The time `delay` milliseconds from now, in nanoseconds of the monotonic clock.
     public func moment(afterMilliseconds delay: Int64) -> UInt64 {
         now.adding(milliseconds: delay)
     }
@@ -215,15 +217,15 @@ public final class Lane: @unchecked Sendable {
         return (now / length + 1).multipliedSaturated(by: length)
     }
 
-    /// Has the next turn not wait. Whether it `isQuiet` then says whether more has come meanwhile.
+    /// Makes the next turn poll without blocking. `isQuiet` then shows whether new events or work arrived.
     public func lookAgain() { mustLookAgain = true }
 
-    /// Room for bytes that a response will be made of, to be written now. Cheap: many small ones share a
-    /// buffer.
+    /// Allocates `byteCount` bytes for a response, which the caller must fill right away. This is cheap,
+    /// because small responses share a buffer.
     public func outboundRoom(byteCount: Int) -> BufferSlice { arena.take(byteCount) }
 
-    /// Calls `body` in every turn in which `descriptor` can be read, which `body` must see to that it no
-    /// longer can. The descriptor stays open as long as the lane lives.
+    /// Calls `body` in every turn in which `descriptor` is readable (level-triggered), so `body` must drain
+    /// it. The descriptor must stay open as long as the lane exists.
     public func watch(_ descriptor: Int32, _ body: @escaping () -> Void) throws(IOError) {
         try watch(descriptor, changesOnly: false, body)
     }
@@ -236,8 +238,8 @@ public final class Lane: @unchecked Sendable {
         watches.append(watch)
     }
 
-    /// Has the completions of `queue` end the lane's wait as the network does. `poll` is called when there
-    /// are some to deliver, and is to poll the queue without waiting.
+    /// Makes completions of `queue` wake the lane, as network events do. The lane calls `poll` when
+    /// completions are ready, and `poll` must poll the queue without blocking.
     public func attach(_ queue: any AppendQueue, poll: @escaping () -> Void) throws(IOError) {
         invariant(appendQueue == nil, "a second append queue for lane \(index)")
         appendQueue = queue
@@ -254,7 +256,7 @@ public final class Lane: @unchecked Sendable {
         defer { door.release() }
         inbox.withLock { $0.isClosed = true }
         runInbox()
-        // Handed over since the lane drained: nobody else would close them, and their peers wait.
+        // Close connections that were assigned after draining. Otherwise their peers would wait forever.
         closeConnections()
         turnEnded()
         sendAll()
@@ -273,7 +275,7 @@ public final class Lane: @unchecked Sendable {
         starving = Backlog()
     }
 
-    /// One turn, which waits for something to do at most `waitNanoseconds` (nil: without limit).
+    /// Runs one iteration of the event loop. Waits at most `waitNanoseconds` for events; nil is no limit.
     public func turn(waitNanoseconds: UInt64?) {
         door.acquire()
         defer { door.release() }
@@ -287,7 +289,7 @@ public final class Lane: @unchecked Sendable {
         isQuiet = !broughtEvents && !broughtWork
         fireTimers()
         resumeAll()
-        // What those visited have to say to it shares the end of the turn.
+        // Run the work that visited lanes submitted back now, so that the same `turnEnded` flushes it.
         if seeToSleepers() { runInbox() }
         turnEnded()
         if let appendQueue, appendQueue.hasDeliverableEvents { pollAppendQueue() }
@@ -305,7 +307,8 @@ public final class Lane: @unchecked Sendable {
         owner.store(current, ordering: .relaxed)
     }
 
-    /// How long the kernel may hold us: not at all while there is something to do.
+    /// Returns how long the poll may block: 0 if work is pending, else until the next timer or `limit`. Sets
+    /// `isAsleep` before the lane blocks.
     private func prepareWait(_ limit: UInt64?) -> UInt64? {
         if limit == 0 || mustLookAgain || !dirty.isEmpty || !resumable.isEmpty { return 0 }
         if let appendQueue, appendQueue.hasDeliverableEvents { return 0 }
@@ -315,19 +318,21 @@ public final class Lane: @unchecked Sendable {
             sleepDeadline = deadline
             let left = deadline > now ? deadline - now : 0
             if left == 0 { return 0 }
-            // The kernel adds the wait to its clock in 63 bits.
+            // Cap the wait: the kernel adds it to its clock in 63 bits, which must not overflow.
             wait = min(wait ?? .max, left, UInt64(Int64.max / 2))
-            // The clock has gone on when the wait is over.
+            // Discard the cached time, which is stale after the wait.
             knownNow = nil
         }
-        // First say that we sleep, then look: whoever submits later sees it, and wakes us.
+        // Set `isAsleep` before checking the inbox: a thread that submits after the check then wakes the
+        // lane.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         let hasWork =
             inbox.withLock { !$0.work.isEmpty } || isStopping.load(ordering: .sequentiallyConsistent)
         return hasWork ? 0 : wait
     }
 
-    /// - Returns: whether there was anything in it.
+    /// Runs the closures that were submitted to the lane.
+    /// - Returns: whether there were any.
     @discardableResult
     func runInbox() -> Bool {
         inbox.withLock {
@@ -340,7 +345,7 @@ public final class Lane: @unchecked Sendable {
     }
 
     private func fireTimers() {
-        // As many as there are now: one that schedules itself for now again must not keep us here.
+        // Fire at most the current number of timers, so that one that reschedules itself cannot loop forever.
         var left = timers.count
         while left > 0, let due = timers.takeDue(now) {
             left -= 1
@@ -354,13 +359,13 @@ public final class Lane: @unchecked Sendable {
 
     // MARK: Connections
 
-    /// The connection's out queue is looked at when the turn ends.
+    /// Schedules the connection's out queue to be sent at the end of the turn.
     func noteDirty(_ connection: Connection) { dirty.append(connection) }
 
-    /// The connection goes on with what it has received, in this turn or the next.
+    /// Schedules the connection to resume reading, in this turn or the next.
     func noteResumable(_ connection: Connection) { resumable.append(connection) }
 
-    /// The connection goes on when memory of requests comes back; it wants `byteCount` bytes.
+    /// Queues a connection that needs `byteCount` bytes of request memory, to resume when memory is freed.
     func noteStarving(_ connection: Connection, _ byteCount: Int) {
         let isFirst = starving.isEmpty
         starving.append(connection)
@@ -368,7 +373,7 @@ public final class Lane: @unchecked Sendable {
         requestMemory.whenMemoryReturns { [weak self] in
             _ = self?.submit { [weak self] in self?.feedStarving() }
         }
-        // What came back before we asked was told to nobody.
+        // Memory that was freed before the callback was registered does not trigger it, so check now.
         if requestMemory.canTake(byteCount: byteCount) { feedStarving() }
     }
 
@@ -382,7 +387,7 @@ public final class Lane: @unchecked Sendable {
 
     private func resumeAll() {
         if resumable.isEmpty { return }
-        // Some may be noted again meanwhile; those have the next turn.
+        // Swap the lists: connections that are added during the loop resume in the next turn.
         swap(&resumable, &resuming)
         var number = 0
         while number < resuming.count {
@@ -403,7 +408,7 @@ public final class Lane: @unchecked Sendable {
     }
 }
 
-/// A descriptor under watch and what is called for it.
+/// The callback for a watched file descriptor.
 private final class DescriptorWatch: ReadinessHandler {
     private let body: () -> Void
 

@@ -2,9 +2,9 @@ public import Base
 internal import Synchronization
 public import SystemIO
 
-/// The lanes of a program: so many threads, which share the memory of requests.
+/// All lanes (event loops) of a program, each with its own thread. They share the memory for requests.
 public final class LaneGroup: @unchecked Sendable {
-    // @unchecked: `threads` is touched by who starts and stops the group only.
+    // @unchecked: `threads` is accessed only by the caller of `start` and `stop`.
 
     public let lanes: [Lane]
     public let requestMemory: BufferPool
@@ -13,15 +13,16 @@ public final class LaneGroup: @unchecked Sendable {
     private let nextAcceptor = Atomic<Int>(0)
     private let log: Logger
 
-    /// - Parameter longestFrame: the longest frame that any listener allows: memory for one is always there.
-    /// - Throws: when the kernel refuses a back end, or descriptors.
+    /// Creates the lanes without starting their threads.
+    /// - Parameter longestFrame: the largest frame size of any listener. Request memory always fits one.
+    /// - Throws: if the kernel refuses a back end or file descriptors.
     public init(
         _ settings: LaneSettings, longestFrame: Int = TransportSettings().maximumFrameByteCount,
         timeSource: any TimeSource, log: Logger
     ) throws(IOError) {
         invariant(settings.laneCount > 0, "\(settings.laneCount) lanes")
         self.log = log
-        // Rounding up to a size class takes up to a quarter more.
+        // The pool rounds sizes up to a size class, which adds up to a quarter.
         let least = longestFrame + longestFrame / 4 + settings.laneCount << 20
         requestMemory = BufferPool(
             limitByteCount: max(settings.requestMemoryByteCount, least),
@@ -34,7 +35,7 @@ public final class LaneGroup: @unchecked Sendable {
                 try Lane(
                     index: index, backend: settings.backend, requestMemory: requestMemory,
                     responseMemory: responseMemory, timeSource: timeSource, log: log,
-                    // One line says for all lanes what the kernel refuses.
+                    // All lanes get the same back end, so only the first logs the choice.
                     logsBackend: index == 0))
         }
         self.lanes = lanes
@@ -42,11 +43,11 @@ public final class LaneGroup: @unchecked Sendable {
 
     deinit { invariant(threads.isEmpty, "a group of lanes was let go of without being stopped") }
 
-    /// The name of the back end that was chosen.
+    /// The name of the network back end that the lanes use.
     public var backendName: String { lanes[0].backend.name }
 
-    /// Starts the threads.
-    /// - Throws: when the process may have no more threads; then none runs.
+    /// Starts a thread for each lane.
+    /// - Throws: if a thread cannot be created. The threads already started are then stopped.
     public func start() throws(IOError) {
         for lane in lanes {
             do {
@@ -58,10 +59,10 @@ public final class LaneGroup: @unchecked Sendable {
         }
     }
 
-    /// Ends all connections, after those requests are answered that came and are answered within
-    /// `drainMilliseconds`; then ends the threads and waits for them. Listeners are to be closed before.
+    /// Shuts down gracefully: gives requests in flight up to `drainMilliseconds` to be answered, closes all
+    /// connections, and joins the threads.
     ///
-    /// Not from a lane.
+    /// Close the listeners first. Do not call this on a lane.
     public func stop(drainMilliseconds: Int64 = 0) {
         for lane in lanes where !threads.isEmpty {
             _ = lane.submit { lane.drain(milliseconds: drainMilliseconds) }
@@ -70,7 +71,7 @@ public final class LaneGroup: @unchecked Sendable {
         threads = []
     }
 
-    /// The lanes take turns in accepting for the listeners.
+    /// Picks the lane that accepts connections for a new listener, round-robin.
     func laneForAccepting() -> Lane {
         lanes[nextAcceptor.add(1, ordering: .relaxed).oldValue % lanes.count]
     }

@@ -1,39 +1,40 @@
 internal import Base
 
-/// Names a timer of one lane. Never used again.
+/// Identifies a timer of one lane. IDs are never reused.
 public struct TimerID: Hashable, Sendable {
     let index: Int32
     let generation: UInt32
 }
 
-/// Told that a timer's moment has come, on the lane.
+/// The target of a timer. Called on the timer's lane when its deadline has passed.
 public protocol TimerHandler: AnyObject {
-    /// - Parameter tag: what the timer was made with.
+    /// Called once when the timer expires.
+    /// - Parameter tag: the value that was passed to `Lane.schedule`.
     func timerFired(_ tag: UInt64)
 }
 
-/// The timers of one lane: a binary heap by deadline, in room that is used again. Timers of one moment fire
-/// in the order in which they were made.
+/// The timers of one lane: a binary heap ordered by deadline, whose entries are reused. Timers with the same
+/// deadline fire in the order of their creation.
 struct LaneTimers {
     private struct Entry {
         var deadline: UInt64 = 0
         var order: UInt64 = 0
         var tag: UInt64 = 0
         var generation: UInt32 = 0
-        /// Its place in the heap; -1 when there is no such timer.
+        /// The timer's index in `heap`; -1 if the entry is unused.
         var place: Int32 = -1
         var handler: (any TimerHandler)?
     }
 
     private var entries: ContiguousArray<Entry> = []
     private var free: ContiguousArray<Int32> = []
-    /// Subscripts of entries, the earliest first.
+    /// Indexes into `entries`, as a min-heap by deadline.
     private var heap: ContiguousArray<Int32> = []
     private var nextOrder: UInt64 = 0
 
     var count: Int { heap.count }
 
-    /// When the earliest fires, in nanoseconds of the monotonic clock.
+    /// The deadline of the earliest timer, in nanoseconds of the monotonic clock.
     var nextDeadline: UInt64? { heap.isEmpty ? nil : entries[Int(heap[0])].deadline }
 
     mutating func add(_ deadline: UInt64, _ handler: any TimerHandler, _ tag: UInt64) -> TimerID {
@@ -43,7 +44,7 @@ struct LaneTimers {
         } else {
             index = entries.count
             entries.append(Entry())
-            // So that neither firing nor cancelling has to make room.
+            // Reserve capacity now, so that firing and cancelling never allocate.
             free.reserveCapacity(entries.capacity)
             heap.reserveCapacity(entries.capacity)
         }
@@ -57,7 +58,7 @@ struct LaneTimers {
         return TimerID(index: Int32(index), generation: entries[index].generation)
     }
 
-    /// Does nothing when the timer has fired or was cancelled.
+    /// Cancels a timer. Does nothing if it has already fired or was cancelled.
     mutating func cancel(_ timer: TimerID) {
         let index = Int(timer.index)
         guard index < entries.count, entries[index].generation == timer.generation,
@@ -66,7 +67,7 @@ struct LaneTimers {
         remove(at: Int(entries[index].place))
     }
 
-    /// Takes the earliest timer whose deadline is `now` or before.
+    /// Removes and returns the earliest timer, if its deadline is at or before `now`.
     mutating func takeDue(_ now: UInt64) -> (handler: any TimerHandler, tag: UInt64)? {
         guard let first = heap.first, entries[Int(first)].deadline <= now,
             let handler = entries[Int(first)].handler

@@ -1,14 +1,14 @@
 public import Base
 public import SystemIO
 
-/// What a listener is made of.
+/// The configuration of a listener: name, address, limits, HTTP and TLS.
 public struct ListenerConfiguration: Sendable {
-    /// As in the setting `listeners`: `PLAINTEXT`, `INTERNAL`, ...
+    /// The listener's name in the setting `listeners`, such as `PLAINTEXT` or `INTERNAL`.
     public var name: String
-    /// Port 0 lets the kernel choose.
+    /// The address to listen on. With port 0 the kernel chooses a free port.
     public var address: SocketAddress
     public var settings: TransportSettings
-    /// Takes over connections that speak HTTP; nil has them answered with 404.
+    /// Takes over connections that speak HTTP. If nil, HTTP requests get a 404 response.
     public var http: (any HTTPHandler)?
     /// The keys and certificates of listeners with TLS; nil for plain text.
     public var tls: TLSKeys?
@@ -25,21 +25,21 @@ public struct ListenerConfiguration: Sendable {
     }
 }
 
-/// A port at which connections come in. One lane accepts them and hands each to the lane that has the fewest.
+/// A listening socket. One lane accepts its connections and assigns each to the lane with the fewest.
 public final class Listener: @unchecked Sendable {
-    // @unchecked: `acceptor` is touched on its lane only, the rest never changes.
+    // @unchecked: `acceptor` is accessed only on its lane, and the other properties are immutable.
 
     public let name: String
-    /// Where it listens, with the port that the kernel chose.
+    /// The bound address, with the actual port if port 0 was configured.
     public let address: SocketAddress
     public let limits: ConnectionLimits
     private let acceptor: Acceptor
 
-    /// Listens from now on; nothing is accepted before `start`.
+    /// Binds the address and listens on it. Connections are accepted only after `start`.
     /// - Parameters:
     ///   - limits: may be shared by the listeners of a node.
-    ///   - makeHandler: called once for each lane, on its thread, when its first connection comes.
-    /// - Throws: `addressInUse` with the address when something listens there already.
+    ///   - makeHandler: called once for each lane, on that lane, when it gets its first connection.
+    /// - Throws: `addressInUse` with the address if another socket already listens on it.
     public init(
         _ configuration: ListenerConfiguration, lanes: LaneGroup, limits: ConnectionLimits, log: Logger,
         makeHandler: @escaping @Sendable (Lane) -> any FrameHandler
@@ -62,7 +62,8 @@ public final class Listener: @unchecked Sendable {
             socket, name: configuration.name, sides: sides, on: lanes.laneForAccepting(), limits, log)
     }
 
-    /// Above the kernel's maximum a size is not asked for; see `SocketBufferLimits`.
+    /// Logs configured socket buffer sizes that exceed the kernel's maximum. Such sizes are not set, and the
+    /// kernel sizes the buffer itself; see `SocketBufferLimits`.
     private static func noteBuffers(_ options: SocketOptions, _ log: Logger) {
         let limits = SocketBufferLimits.ofKernel
         for (parameter, wanted, maximum) in [
@@ -76,24 +77,24 @@ public final class Listener: @unchecked Sendable {
         }
     }
 
-    /// Begins to accept.
-    /// - Returns: false when the lanes have stopped.
+    /// Starts accepting connections.
+    /// - Returns: false if the lanes have stopped.
     @discardableResult
     public func start() -> Bool {
         let acceptor = self.acceptor
         return acceptor.lane.submit { acceptor.start() }
     }
 
-    /// Takes in a connection that came about within the process, as if it had come in at the port.
-    /// - Returns: false when the lanes have stopped.
+    /// Adds an in-process connection, as if it had been accepted on the listener's port.
+    /// - Returns: false if the lanes have stopped.
     @discardableResult
     public func take(_ socket: Socket) -> Bool {
         let acceptor = self.acceptor
         return acceptor.lane.submit { acceptor.take(socket) }
     }
 
-    /// Closes the port; the connections there are stay.
-    /// - Returns: false when the lanes have stopped.
+    /// Closes the listening socket. Existing connections stay open.
+    /// - Returns: false if the lanes have stopped.
     @discardableResult
     public func stopAccepting() -> Bool {
         let acceptor = self.acceptor
@@ -101,9 +102,9 @@ public final class Listener: @unchecked Sendable {
     }
 }
 
-/// Accepts for a listener, on one lane.
+/// Accepts the connections of one listener. Runs on one lane.
 private final class Acceptor: AcceptHandler, @unchecked Sendable {
-    // @unchecked: what changes is touched on its lane only.
+    // @unchecked: mutable state is accessed only on `lane`.
     let lane: Lane
     private var socket: Socket?
     private var channel: ChannelID?
@@ -113,7 +114,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     private let log: Logger
     private var nextSide = 0
 
-    /// How long the kernel is left alone after it refused to accept: it has no descriptors or no memory.
+    /// The pause before accept is retried after it failed for lack of file descriptors or memory.
     private static let refusalMilliseconds: Int64 = 200
 
     init(
@@ -142,7 +143,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
         socket = nil
     }
 
-    /// Accepts nothing until `start`; who comes meanwhile waits in the kernel's queue.
+    /// Stops accepting until `start`. New connections wait in the kernel's accept queue meanwhile.
     private func pause() {
         if let channel { lane.backend.remove(channel) }
         channel = nil
@@ -158,7 +159,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
         take(socket)
     }
 
-    /// Gives a connection to a lane, if there may be one more.
+    /// Assigns a new connection to a lane, or refuses it if a connection limit is reached.
     func take(_ socket: Socket) {
         let host = socket.socketAddress.host
         if let reason = limits.admit(host, at: name, now: lane.now) {
@@ -192,7 +193,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
             ])
     }
 
-    /// The lane with the fewest connections; of several, the next after the one taken last.
+    /// Picks the lane with the fewest connections. Ties are broken round-robin.
     private func pickSide() -> ListenerSide {
         var best = sides[nextSide % sides.count]
         var fewest = best.lane.connectionLoad
@@ -224,9 +225,9 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     }
 }
 
-/// A listener's connections on one lane.
+/// The part of a listener on one lane: owns its connections there and passes their frames to the handler.
 final class ListenerSide: ConnectionOwner, @unchecked Sendable {
-    // @unchecked: what changes is touched on its lane only.
+    // @unchecked: mutable state is accessed only on `lane`.
     let lane: Lane
     private let configuration: ListenerConfiguration
     private let limits: ConnectionLimits
@@ -249,16 +250,16 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     var readsOnlyWhatCanBeAnswered: Bool { true }
     var listenerName: String { configuration.name }
 
-    /// Takes a connection in, which was counted.
+    /// Starts a connection on this lane. `ConnectionLimits` has already admitted and counted it.
     func begin(_ socket: Socket) {
-        // Connections within the process need no protection.
+        // In-process connections skip TLS.
         let context = socket.isPaired ? nil : configuration.tls?.current
         let connection = Connection(
             socket, on: lane, self, isConnecting: false, security: context.map { ConnectionSecurity($0) })
         connection.begin()
     }
 
-    /// A connection that was counted is gone.
+    /// Removes a closed connection from the lane's load and from the counts of `ConnectionLimits`.
     func forget(_ host: HostAddress) {
         lane.connectionLoadChanged(by: -1)
         limits.release(host)

@@ -1,10 +1,10 @@
 internal import Base
 public import SystemIO
 
-/// Bytes of a file that are sent from where they lie. The file stays open until they are sent.
+/// A byte range of a file that is sent directly from the file. The file stays open until it is sent.
 public struct FileRegion: Sendable {
     public let file: any File
-    /// The first byte in the file.
+    /// The position of the region's first byte in the file.
     public let position: Int64
     public let byteCount: Int
 
@@ -16,9 +16,9 @@ public struct FileRegion: Sendable {
     }
 }
 
-/// A part of what is sent.
+/// A part of an outgoing frame: bytes in memory or a region of a file.
 public enum OutboundPiece: Sendable {
-    /// Must not change until it is sent.
+    /// Bytes in memory. They must not change until they are sent.
     case bytes(BufferSlice)
     case file(FileRegion)
 
@@ -31,74 +31,72 @@ public enum OutboundPiece: Sendable {
 
     var isInMemory: Bool { if case .bytes = self { true } else { false } }
 
-    /// A part of a file takes none.
+    /// The memory that the piece occupies: 0 for a file region.
     var memoryByteCount: Int { if case .bytes(let slice) = self { slice.byteCount } else { 0 } }
 }
 
-/// The body of one frame on its way out: pieces in their order. The four bytes of its length are not part of
-/// it; the connection writes them.
+/// The body of an outgoing frame, as a sequence of pieces. The connection adds the four-byte length prefix.
 ///
-/// A payload of one slice of bytes needs no memory of its own.
+/// A payload with a single piece allocates no memory.
 public struct OutboundPayload: Sendable {
     private(set) var first: OutboundPiece?
     private(set) var rest: [OutboundPiece] = []
-    /// Of all pieces.
+    /// The total size of all pieces.
     public private(set) var byteCount = 0
-    /// Of a response: see `ResponseTicket.kind`.
+    /// For a response, the row of `Lane.sendTimes` in which it is counted; see `ResponseTicket.kind`.
     var kind = UInt8.max
 
     public init() {}
 
     public init(_ bytes: BufferSlice) { append(.bytes(bytes)) }
 
-    /// Removes all pieces, and keeps their room for the next.
+    /// Removes all pieces, and keeps the capacity for reuse.
     public mutating func removeAll() {
         first = nil
         rest.clearForReuse()
         byteCount = 0
     }
 
-    /// Adds a piece behind the others; an empty one is left out.
+    /// Appends a piece. Empty pieces are ignored.
     public mutating func append(_ piece: OutboundPiece) {
         if piece.byteCount == 0 { return }
         byteCount += piece.byteCount
         if first == nil { first = piece } else { rest.append(piece) }
     }
 
-    /// Adds bytes behind the others, which must not change until they are sent.
+    /// Appends bytes without copying them. They must not change until they are sent.
     public mutating func append(_ bytes: BufferSlice) { append(.bytes(bytes)) }
 
-    /// Adds a part of a file behind the others.
+    /// Appends a region of a file.
     public mutating func append(_ region: FileRegion) { append(.file(region)) }
 
-    /// Bytes of it that lie in memory.
+    /// The total size of the pieces in memory, without file regions.
     var memoryByteCount: Int {
         rest.reduce(first?.memoryByteCount ?? 0) { $0 + $1.memoryByteCount }
     }
 
-    /// The only piece, when it is bytes.
+    /// The payload's bytes if it consists of a single piece in memory, else nil.
     var onlyBytes: BufferSlice? {
         guard rest.isEmpty, case .bytes(let slice) = first else { return nil }
         return slice
     }
 }
 
-/// Memory for small things on their way out, handed out one after the other and used again when all of it
-/// was sent.
+/// A bump allocator for small outgoing data. Its buffer is reused once all slices of it have been sent.
 struct OutboundArena {
     private let pool: BufferPool
     private var current: IOBuffer?
     private var filled = 0
     static let bufferByteCount = 64 << 10
-    /// What is larger gets memory of its own, so that little is lost at the end of a buffer.
+    /// Larger allocations get their own buffer, so that little space is wasted at the end of a shared one.
     static let largestByteCount = 16 << 10
 
     init(pool: BufferPool) { self.pool = pool }
 
-    /// Whether what is on its way out, of all lanes together, takes as much memory as it should at most.
+    /// Whether the response memory of all lanes together exceeds its limit.
     var isShort: Bool { pool.usedByteCount > pool.limitByteCount }
 
-    /// Room for `byteCount` bytes, to be written now.
+    /// Allocates `byteCount` bytes, which the caller must fill right away.
     mutating func take(_ byteCount: Int) -> BufferSlice {
         if byteCount > Self.largestByteCount { return BufferSlice(fresh(byteCount), 0..<byteCount) }
         if filled > 0 && isKnownUniquelyReferenced(&current) { filled = 0 }
@@ -114,7 +112,7 @@ struct OutboundArena {
     }
 
     private func fresh(_ byteCount: Int) -> IOBuffer {
-        // A response cannot be put off: past the limit whoever keeps much of it waiting has to go.
+        // A response cannot wait for memory. Above the limit, connections that hold much of it are closed.
         pool.takeAlways(byteCount: byteCount)
     }
 }

@@ -1,20 +1,20 @@
 internal import Base
 public import SystemIO
 
-/// Told what happens to an `RPCChannel`, on its lane.
+/// Receives the events of an `RPCChannel`, on the channel's lane.
 public protocol RPCChannelDelegate: AnyObject {
-    /// Frames can be sent.
+    /// Called when the connection is established and frames can be sent.
     func channelConnected(_ channel: RPCChannel)
 
-    /// A whole frame, without its length. Kafka answers in the order of the requests.
+    /// Delivers a complete frame, without its length prefix. Kafka responds in the order of the requests.
     func channel(_ channel: RPCChannel, received frame: BufferSlice)
 
-    /// Nothing comes any more, or the connection did not come about. Called once.
+    /// Called once, when the connection has closed or could not be established.
     func channelClosed(_ channel: RPCChannel, _ reason: CloseReason)
 }
 
-/// A connection that the program opens: frames out, frames in. Which answer belongs to which request is the
-/// caller's matter. On one lane.
+/// An outgoing connection that sends and receives frames, on one lane. The caller matches responses to
+/// requests.
 public final class RPCChannel: ConnectionOwner {
     public let lane: Lane
     let settings: TransportSettings
@@ -22,10 +22,11 @@ public final class RPCChannel: ConnectionOwner {
     private var connection: Connection?
     private weak var delegate: (any RPCChannelDelegate)?
     private var connectTimer: TimerID?
-    /// Frames can be sent, though they may wait in memory.
+    /// Whether the connection is established and not closed. Sent frames may still wait in memory.
     public private(set) var isConnected = false
 
-    /// Servers read all the time, unlike clients: one that takes or acknowledges nothing is gone.
+    /// Settings with shorter time-outs than a listener's. Unlike a client, a server reads continuously, so
+    /// one that stops reading or acknowledging TCP data is considered dead.
     public static let defaultSettings: TransportSettings = {
         var settings = TransportSettings()
         settings.stallMilliseconds = 60_000
@@ -33,12 +34,12 @@ public final class RPCChannel: ConnectionOwner {
         return settings
     }()
 
-    /// Begins to connect, and tells `delegate` how it goes.
+    /// Starts connecting to `address`, and reports the result to `delegate`.
     /// - Parameters:
-    ///   - connectMilliseconds: after so long without a connection it is given up.
-    ///   - security: nil for plain text.
-    ///   - delegate: is not held.
-    /// - Throws: what shows at once: no route, no descriptors.
+    ///   - connectMilliseconds: the time-out for establishing the connection.
+    ///   - security: the TLS configuration; nil for plain text.
+    ///   - delegate: is referenced weakly.
+    /// - Throws: errors that occur immediately, such as no route or no file descriptors.
     public init(
         to address: SocketAddress, on lane: Lane, settings: TransportSettings = RPCChannel.defaultSettings,
         connectMilliseconds: Int64 = 10_000, security: ConnectionSecurity? = nil,
@@ -57,14 +58,14 @@ public final class RPCChannel: ConnectionOwner {
         connection.begin()
     }
 
-    /// The address that it was made for.
+    /// The address of the server; nil once the channel is closed.
     public var peer: SocketAddress? { connection?.peer }
 
-    /// Bytes in memory that wait to be sent: who sends without end looks here.
+    /// The unsent bytes in memory. `send` has no limit, so callers that send continuously must check this.
     public var pendingByteCount: Int { connection?.outMemoryByteCount ?? 0 }
 
-    /// Sends a frame, at the end of the turn. Before the connection is there it waits.
-    /// - Returns: false when the channel is closed.
+    /// Queues a frame, which is sent at the end of the lane's turn or once the connection is established.
+    /// - Returns: false if the channel is closed.
     @discardableResult
     public func send(_ payload: OutboundPayload) -> Bool {
         guard let connection else { return false }
@@ -72,10 +73,10 @@ public final class RPCChannel: ConnectionOwner {
         return true
     }
 
-    /// Ends the connection at once.
+    /// Closes the connection immediately.
     public func close() { connection?.close(.requested("closed")) }
 
-    /// Reads no more answers until `resumeReading`.
+    /// Stops reading responses for `milliseconds`.
     public func pauseReading(milliseconds: Int64) { connection?.pauseReading(milliseconds: milliseconds) }
 
     // MARK: ConnectionOwner

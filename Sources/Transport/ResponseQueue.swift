@@ -1,20 +1,20 @@
 internal import Base
 public import SystemIO
 
-/// Keeps a ticket for long, and memory with it.
+/// A long-running request, such as a waiting fetch, that holds a `ResponseTicket` and memory.
 public protocol TicketHolder: AnyObject {
-    /// The connection has ended: nobody waits for the response any more. On its lane, once.
+    /// Called once, on the connection's lane, when the connection has closed and needs no response any more.
     func connectionEnded()
 }
 
-/// The place of one response in the order of its connection. To be completed exactly once, now or later, on
-/// the connection's lane; dropping it without completing holds back every later response of the connection.
+/// The handle for responding to one request. It reserves the response's slot in the connection's order.
 ///
-/// Completing after the connection was closed does nothing.
+/// Complete it exactly once, now or later, on the connection's lane. A ticket that is never completed blocks
+/// all later responses of the connection. Completing it after the connection has closed does nothing.
 public struct ResponseTicket: Sendable {
     public let connection: Connection
     let sequence: UInt64
-    /// The row of `Lane.sendTimes` that the response is counted in; the last one is for all that say nothing.
+    /// The row of `Lane.sendTimes` in which the response is counted. The default is the last row.
     public var kind = UInt8.max
 
     init(connection: Connection, sequence: UInt64) {
@@ -22,10 +22,10 @@ public struct ResponseTicket: Sendable {
         self.sequence = sequence
     }
 
-    /// The only thread that may complete it; others `submit` to it, or use `completeFromAnyLane`.
+    /// The lane on which the ticket must be completed. Other threads use `submit` or `completeFromAnyLane`.
     public var lane: Lane { connection.lane }
 
-    /// Sends `payload` as the response's frame when all earlier responses are on their way.
+    /// Sends `payload` as the response, after all earlier responses of the connection.
     public func complete(_ payload: OutboundPayload) {
         var payload = payload
         payload.kind = kind
@@ -37,23 +37,25 @@ public struct ResponseTicket: Sendable {
         connection.complete(sequence, copying: bytes, kind)
     }
 
-    /// Sends `frame`, a response behind room for its length, from where it lies.
+    /// Sends a response without copying it. `frame` must begin with `lengthByteCount` bytes that are reserved
+    /// for the length prefix.
     public func complete(framed frame: BufferSlice) { connection.complete(sequence, framed: frame, kind) }
 
-    /// What a response has to leave free before its first byte for `complete(framed:)`.
+    /// The bytes that `complete(framed:)` needs reserved before a response, for its length prefix.
     public static let lengthByteCount = Connection.lengthByteCount
 
-    /// For a response that takes its time: `holder` is told if the connection ends before, and `byteCount`
-    /// bytes that it keeps meanwhile hold back further requests, as responses do that wait to be sent.
+    /// Registers a request that will wait for long. `holder` is notified if the connection closes first.
+    /// Until the ticket is completed, `byteCount` counts towards the connection's memory limit, like unsent
+    /// responses.
     public func hold(_ holder: any TicketHolder, byteCount: Int) {
         connection.hold(sequence, holder, byteCount: byteCount)
     }
 
-    /// The request gets no response (acks=0).
+    /// Completes a request that gets no response, such as a produce request with acks=0.
     public func completeWithoutResponse() { connection.complete(sequence, nil) }
 
-    /// As `complete`, from any thread.
-    /// - Returns: false when the lane takes nothing more: it has stopped, or its queue is full.
+    /// Like `complete`, but may be called from any thread.
+    /// - Returns: false if the lane has stopped or its inbox is full.
     @discardableResult
     public func completeFromAnyLane(_ payload: OutboundPayload) -> Bool {
         if lane.isCurrent {
@@ -64,7 +66,8 @@ public struct ResponseTicket: Sendable {
     }
 }
 
-/// The responses of one connection that are still to be completed, or wait for an earlier one.
+/// Keeps the responses of one connection in request order. Each request has a slot until its response and all
+/// earlier ones are complete.
 struct ResponseQueue {
     private enum Place {
         case waiting
@@ -73,26 +76,27 @@ struct ResponseQueue {
     }
 
     private var places = Backlog<Place>()
-    /// The sequence number of the oldest place.
+    /// The sequence number of the oldest request in the queue.
     private var head: UInt64 = 0
-    /// Of tickets that are kept for long, by their sequence numbers.
+    /// The long-running requests registered with `hold`, and their memory, by sequence number.
     private var holdings: [UInt64: (holder: any TicketHolder, byteCount: Int)] = [:]
-    /// Memory of responses that wait for an earlier one, and what holders of tickets keep.
+    /// The memory of responses that wait for an earlier one, plus the memory registered with `hold`.
     private(set) var memoryByteCount = 0
 
-    /// Requests that are not answered, or whose answer waits for an earlier one.
+    /// The number of requests whose response is not complete yet, or waits for an earlier response.
     var count: Int { places.count }
 
-    /// The sequence number of the oldest place, or of the next when there is none.
+    /// The sequence number of the response that must be sent next.
     var nextSequence: UInt64 { head }
 
-    /// - Returns: the sequence number of a new place behind all others.
+    /// Adds a slot for a new request at the end of the queue.
+    /// - Returns: the request's sequence number.
     mutating func add() -> UInt64 {
         places.append(.waiting)
         return head + UInt64(places.count - 1)
     }
 
-    /// Does nothing for a place that is filled.
+    /// Registers the holder of a ticket and its memory. Does nothing if the response is already complete.
     mutating func hold(_ sequence: UInt64, _ holder: any TicketHolder, byteCount: Int) {
         guard sequence >= head, case .waiting = places[Int(sequence - head)] else { return }
         letGo(sequence)
@@ -105,9 +109,10 @@ struct ResponseQueue {
         memoryByteCount -= holdings.removeValue(forKey: sequence)?.byteCount ?? 0
     }
 
-    /// Fills a place. Traps when it was filled before.
-    /// - Parameter payload: nil when there is no response.
-    /// - Returns: whether the place is the oldest: then it is taken off, and the payload's turn has come.
+    /// Completes the response to request `sequence`. Traps if it was already completed.
+    /// - Parameter payload: nil if the request gets no response.
+    /// - Returns: true if the request is the oldest. Then its slot is removed, and the caller sends the
+    ///   payload.
     mutating func complete(_ sequence: UInt64, _ payload: OutboundPayload?) -> Bool {
         invariant(
             sequence >= head && sequence - head < UInt64(places.count),
@@ -127,7 +132,7 @@ struct ResponseQueue {
         return false
     }
 
-    /// Takes off the oldest place if it is filled and has something to send; filled ones without are skipped.
+    /// Removes and returns the oldest response if it is complete. Skips requests that get no response.
     mutating func takeNext() -> OutboundPayload? {
         while let first = places.first {
             switch first {
@@ -145,7 +150,8 @@ struct ResponseQueue {
         return nil
     }
 
-    /// - Returns: who kept tickets, and has to be told.
+    /// Empties the queue when the connection closes.
+    /// - Returns: the ticket holders, which the caller must notify.
     mutating func removeAll() -> [any TicketHolder] {
         defer { holdings = [:] }
         head += UInt64(places.count)

@@ -1,28 +1,28 @@
 public import SystemIO
 
-/// What bounds the connections of a listener. Kafka's name of a setting stands in parentheses where it has
-/// one.
+/// The limits and time-outs of a listener's connections. Names of Kafka's settings are in parentheses.
 public struct TransportSettings: Sendable {
-    /// The longest frame that is received; what announces more is refused before memory is taken for it
-    /// (socket.request.max.bytes).
+    /// The maximum frame size (socket.request.max.bytes). A larger frame is refused by its length prefix,
+    /// before memory is allocated for it.
     public var maximumFrameByteCount = 100 << 20
-    /// Requests of one connection whose responses are due; then nothing more is read from it.
+    /// Reading from a connection stops while this many of its requests await their responses.
     public var requestsInFlightPerConnection = 256
-    /// Bytes in memory that wait to be sent on one connection; above, nothing more is read from it.
+    /// Reading from a connection stops while this many bytes in memory wait to be sent on it.
     public var pendingOutByteCount = 1 << 20
-    /// A connection without a request in flight ends after so long without a byte (connections.max.idle.ms).
+    /// A connection with no request in flight is closed after this time without traffic
+    /// (connections.max.idle.ms).
     public var idleMilliseconds: Int64 = 600_000
-    /// A frame that was begun must be whole after so long, and the time that its length takes at
-    /// `leastBytesPerSecond`.
+    /// The time-out for receiving the rest of a frame once it has begun. It is extended by the time that the
+    /// frame's size takes at `leastBytesPerSecond`.
     public var frameMilliseconds: Int64 = 30_000
     public var leastBytesPerSecond = 64 << 10
-    /// A connection whose peer takes none of the bytes that wait to be sent ends after so long
-    /// (dmq.connections.max.stall.ms). Clients that handle a large response before they read on pause for
-    /// minutes; Kafka closes them after connections.max.idle.ms. While memory for responses is short, a
-    /// paused connection that holds much of it ends after a second.
+    /// A connection is closed if its peer reads none of the pending bytes for this time
+    /// (dmq.connections.max.stall.ms). Clients that process a large response before they read again can pause
+    /// for minutes; Kafka closes them after connections.max.idle.ms. While response memory is short, a
+    /// stalled connection that holds much of it is closed after a second.
     public var stallMilliseconds: Int64 = 600_000
-    /// Of the sockets (socket.send.buffer.bytes, socket.receive.buffer.bytes, and the watch over peers that
-    /// are gone).
+    /// Socket options: buffer sizes (socket.send.buffer.bytes, socket.receive.buffer.bytes) and the TCP
+    /// keep-alive that detects dead peers.
     public var socket = SocketOptions()
     /// Connections that the kernel holds until they are accepted (socket.listen.backlog.size).
     public var listenBacklog = 1024
@@ -30,18 +30,18 @@ public struct TransportSettings: Sendable {
     public init() {}
 }
 
-/// What a group of lanes is made of.
+/// The configuration of a `LaneGroup`: threads, network back end and memory limits.
 public struct LaneSettings: Sendable {
-    /// Threads.
+    /// The number of lanes, each with its own thread.
     public var laneCount: Int
     public var backend = NetworkChoice.auto
-    /// Memory for requests in flight, of all lanes together (queued.max.request.bytes). Never less than one
-    /// longest frame and a receive buffer for each lane take.
+    /// The memory limit for requests in flight, for all lanes together (queued.max.request.bytes). It is
+    /// raised if needed to fit the largest frame plus a receive buffer for each lane.
     public var requestMemoryByteCount = 256 << 20
-    /// Memory of responses of all lanes together from which on it counts as short: whoever keeps much of it
-    /// waiting is given up.
+    /// The soft limit on response memory, for all lanes together. Above it, connections that hold many unsent
+    /// bytes and do not read them are closed.
     public var responseMemoryByteCount = 256 << 20
-    /// Free memory that is kept for the next requests.
+    /// How much freed memory the buffer pool keeps for reuse by later requests.
     public var keptMemoryByteCount = 64 << 20
 
     public init(laneCount: Int) { self.laneCount = laneCount }
