@@ -9,15 +9,15 @@ internal import LogStorage
 public import RecordFormat
 public import SystemIO
 
-/// The features and users of a cluster before its first start.
+/// The file `bootstrap.checkpoint`, which holds the initial feature levels and SCRAM users of a new cluster.
 public enum BootstrapCheckpoint {
     static let fileName = "bootstrap.checkpoint"
-    /// Nothing comes before these records.
+    /// The snapshot ID in the file: offset 0 and epoch 0, because no records precede it.
     private static let id = MetadataSnapshotID(endOffset: .zero, epoch: LeaderEpoch(0))
 
-    /// Writes the file. On return it is on stable storage, and readable by its owner only.
+    /// Writes the file atomically. On return it is synced, and readable only by its owner.
     ///
-    /// - Parameter directory: that of the metadata log, without the log's own name.
+    /// - Parameter directory: the log directory that contains the metadata log.
     public static func write(
         _ users: [UserScramCredentialRecord], features: InitialFeatures = .kafka40, in directory: String,
         _ fileSystem: any FileSystem, now: Timestamp
@@ -39,12 +39,12 @@ public enum BootstrapCheckpoint {
         try fileSystem.syncDirectory(directory)
     }
 
-    /// Whether the directory has the file.
+    /// Whether `directory` contains `bootstrap.checkpoint`.
     public static func exists(in directory: String, _ fileSystem: any FileSystem) throws(IOError) -> Bool {
         try fileSystem.attributes(of: LogLayout.path(directory, fileName)) != nil
     }
 
-    /// What the file has; empty if there is no file.
+    /// Reads `bootstrap.checkpoint` into an image, which is empty if the file does not exist.
     static func read(
         in directory: String, _ fileSystem: any FileSystem
     ) throws(SnapshotFileError) -> MetadataImage {
@@ -56,7 +56,8 @@ public enum BootstrapCheckpoint {
         return try SnapshotFiles.read(id, at: LogLayout.path(directory, fileName), fileSystem).image
     }
 
-    /// The metadata version comes first, because Kafka reads the other records by it.
+    /// The records that set feature levels. metadata.version comes first, because Kafka needs it to parse the
+    /// other records.
     static func records(_ levels: [String: Int16]) -> [MetadataRecord] {
         let version = MetadataVersion.featureName
         let names = [version] + levels.keys.filter { $0 != version }.sorted()
@@ -67,7 +68,7 @@ public enum BootstrapCheckpoint {
 }
 
 extension MetadataLog {
-    /// What a new cluster begins with, if its directory was formatted for that.
+    /// The initial features and users from `bootstrap.checkpoint`; empty if that is missing or unreadable.
     var bootstrapImage: MetadataImage {
         do throws(SnapshotFileError) {
             return try BootstrapCheckpoint.read(in: log.directory.path, log.directory.fileSystem)
@@ -82,7 +83,7 @@ extension MetadataLog {
         }
     }
 
-    /// Lets only the owner read the log, which holds credentials of users.
+    /// Makes the log's directory readable only by its owner, because the log holds user credentials.
     func restrictAccess() {
         do throws(IOError) {
             try log.directory.fileSystem.makePrivate(log.path)
@@ -95,7 +96,7 @@ extension MetadataLog {
 }
 
 extension Controller {
-    /// The first records of a new cluster, for one batch: after a crash there are all of them or none.
+    /// The first records of a new cluster. They are written as one batch, so a crash leaves all or none.
     var bootstrapRecords: [MetadataRecord] {
         let formatted = quorum.log.bootstrapImage
         let levels =
@@ -106,8 +107,8 @@ extension Controller {
             + formatted.credentials.records
     }
 
-    /// The users in this node's metadata log, committed or not, and the offset after the last record. For the
-    /// time before the node knows what is committed; before `start`.
+    /// Reads the user credentials in this node's metadata log, committed or not, and returns them with the
+    /// log end offset. For use before `start`, when the node does not know yet which records are committed.
     public func localCredentials() throws(MetadataLogError) -> (CredentialsImage, Offset) {
         var metadata = try quorum.log.load()
         var delta = MetadataDelta()

@@ -4,21 +4,23 @@ internal import LogStorage
 internal import RaftConsensus
 public import RecordFormat
 
-/// The quorum, as far as this node knows.
+/// The state of the Raft quorum, as far as this node knows it.
 extension Controller {
-    /// The epoch that the quorum is in, as far as this node knows.
+    /// The current Raft epoch, as far as this node knows.
     public var epoch: LeaderEpoch { quorum.epoch }
 
-    /// Who leads the quorum, as far as this node knows; nil when nobody does.
+    /// The node ID of the quorum's leader; nil if this node knows of none.
     public var leaderID: Int32? { quorum.leaderID }
 
-    /// Who votes, as far as this node knows.
+    /// The node IDs of the voters, as far as this node knows.
     public var voterIDs: [Int32] { quorum.voters.voters.map(\.key.id) }
 
-    /// How the quorum names its voters: 1 with their disks, 0 by number only (KIP-853).
+    /// The quorum's kraft.version: 1 if voters are identified by node and directory ID, 0 if by node ID only
+    /// (KIP-853).
     public var kraftVersion: Int16 { quorum.kraftVersion }
 
-    /// Has the quorum name the disks of its voters. Commands are answered only when that is committed.
+    /// Raises kraft.version to 1 by recording the voters' directory IDs. Later commands complete only after
+    /// that is committed.
     func raiseKRaftVersion() throws(CommandRefusal) {
         quorum.nameDisks()
         guard kraftVersion > 0 else {
@@ -30,23 +32,23 @@ extension Controller {
         wait(for: quorum.endOffset) { _ in }
     }
 
-    /// Whether the image has all of this node's log, up to the epoch of the present leader. After a start it
-    /// has only the newest snapshot.
+    /// Whether the image contains this node's whole log, including a record of the current leader's epoch.
+    /// Right after a start it contains only the newest snapshot.
     public var hasReachedEpoch: Bool {
         guard leaderID != nil, committedOffset > .zero, committedOffset >= endOffset else { return false }
         return (quorum.log.log.leaderEpoch(at: committedOffset - 1) ?? committed.snapshot?.epoch) == epoch
     }
 
-    /// Whether nobody else has a vote: then nobody else can decide.
+    /// Whether this node is the only voter, so that no other node can become the active controller.
     public var isOnlyVoter: Bool { quorum.isOnlyVoter }
 
-    /// Where a voter listens for the others; nil for a node that is none, or has not said it.
+    /// The address at which a voter accepts quorum requests; nil if the node is no voter or has no known one.
     public func endpoint(ofVoter id: Int32) -> KRaftVoter.Endpoint? {
         endpoint.address(ofVoter: id).map {
             KRaftVoter.Endpoint(name: $0.name, host: $0.host, port: $0.port)
         }
     }
 
-    /// The offset after the last record that is written, committed or not.
+    /// The log end offset of the metadata log, including uncommitted records.
     public var endOffset: Offset { quorum.endOffset }
 }

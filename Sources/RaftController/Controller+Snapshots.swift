@@ -4,21 +4,21 @@ internal import LogStorage
 internal import RecordFormat
 internal import SystemIO
 
-/// What has to be done from time to time: snapshots of the metadata above all.
+/// Periodic maintenance of the controller, mainly metadata snapshots.
 extension Controller {
-    /// What the last snapshot has, and what came after it.
+    /// Tracks the last snapshot and the log's growth since then, to decide when the next one is due.
     struct SnapshotState {
         var endOffset = Offset.zero
         var byteCountBefore: Int64 = 0
-        /// Since when something is in no snapshot, on the monotonic clock.
+        /// When the oldest record that is in no snapshot was committed (monotonic clock); nil if there is
+        /// none.
         var dirtySinceMilliseconds: UInt64?
-        /// One is being written.
+        /// Whether a snapshot is being written.
         var isUnderWay = false
     }
 
-    /// What has to be done about once a second: ends users' sessions that are over, and begins a snapshot
-    /// when it is time.
-    /// - Returns: a snapshot to be written by whatever thread, and then handed to `finish`.
+    /// Expires user sessions and begins a snapshot if one is due. Call it about once a second.
+    /// - Returns: the snapshot job, if any. Write it on any thread, then pass it to `finish`.
     public func beginMaintenance() -> SnapshotJob? {
         sessions.tick()
         if let job = beginPortableSnapshot() { return job }
@@ -30,14 +30,15 @@ extension Controller {
         return beginSnapshot()
     }
 
-    /// Begins a snapshot if the log has records after the last one that Kafka cannot read. Kafka starts from
-    /// the newest snapshot, so it never gets to those before it.
+    /// Begins a snapshot if the log has records that Kafka cannot read after the last snapshot. Kafka starts
+    /// from the newest snapshot, so it then never reads those records.
     public func beginPortableSnapshot() -> SnapshotJob? {
         committed.unportableEndOffset > snapshotState.endOffset ? beginSnapshot() : nil
     }
 
-    /// Takes over a snapshot that has been written.
-    /// - Returns: whether it counts from now on.
+    /// Completes a snapshot job after `SnapshotJob.write`: tells Raft about the snapshot, and deletes the log
+    /// that is no longer needed.
+    /// - Returns: false if the write failed or the snapshot is obsolete.
     @discardableResult
     public func finish(_ job: SnapshotJob) -> Bool {
         snapshotState.isUnderWay = false
@@ -50,7 +51,7 @@ extension Controller {
             logger.log(.error, "metadata snapshot not written", [LogField("reason", reason)])
             return false
         }
-        // One of the leader's may have come in between, or the log may have begun anew.
+        // Meanwhile a newer snapshot may have arrived from the leader, or the log may have been reset.
         guard job.id.endOffset > snapshotState.endOffset, quorum.hasCommitted(job.id.endOffset) else {
             return false
         }
@@ -64,13 +65,13 @@ extension Controller {
         return true
     }
 
-    /// `beginMaintenance` and what follows, in one go.
+    /// Runs `beginMaintenance`, then writes and finishes a due snapshot on the calling thread.
     /// - Returns: whether a snapshot was written.
     @discardableResult
     public func maintain() -> Bool { write(beginMaintenance()) }
 
-    /// Writes a snapshot of what is committed, now.
-    /// - Returns: whether there was something new to write, and it was written.
+    /// Writes a snapshot of the committed metadata now, on the calling thread.
+    /// - Returns: whether a snapshot was written; false also if nothing has changed since the last one.
     @discardableResult
     public func writeSnapshot() -> Bool { write(beginSnapshot()) }
 

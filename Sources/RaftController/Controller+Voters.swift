@@ -5,22 +5,25 @@ public import RecordFormat
 
 /// A change of one voter of the quorum (KIP-853).
 public enum QuorumChange: Hashable, Sendable {
-    /// A node that follows the log becomes a voter.
+    /// Makes an observer a voter.
     case add(KRaftVoter)
     case remove(id: Int32, directoryID: DirectoryID)
-    /// A voter is reached elsewhere, or supports other versions; its disk is the same.
+    /// Updates a voter's endpoints or supported versions. Its directory ID stays the same.
     case update(KRaftVoter)
 }
 
 extension Controller {
-    /// Changes one voter. `completion` is called once, on this lane: with nil when the change is through, or
-    /// with the reason why it is not; the voters are unchanged then, but for REQUEST_TIMED_OUT, of which the
-    /// message tells. A new voter must answer at its address and have the log first; that, and other changes
-    /// that are under way, is waited for.
+    /// Adds, removes or updates one voter. First waits for other voter changes in progress, and until a new
+    /// voter responds at its address and has caught up with the log.
+    ///
+    /// `completion` is called once, on this lane, with nil on success or else with the error. After an error
+    /// the voters are unchanged, except that after REQUEST_TIMED_OUT the change may still commit, as its
+    /// message says.
     ///
     /// - Parameters:
-    ///   - milliseconds: how long.
-    ///   - waitsForCommit: false: through is what counts already, though it may be lost yet.
+    ///   - milliseconds: the time-out for the whole change.
+    ///   - waitsForCommit: false reports success as soon as the change is appended, though it may still be
+    ///     lost.
     public func submit(
         _ change: QuorumChange, within milliseconds: Int64, waitsForCommit: Bool = true,
         completion: @escaping (CommandRefusal?) -> Void
@@ -36,7 +39,7 @@ extension Controller {
         tickVoters()
     }
 
-    /// When a change of the voters goes on.
+    /// When `tickVoters` must run next, in nanoseconds of the monotonic clock; nil if nothing is pending.
     var nextVoterDeadline: UInt64? {
         if voterRequests.isEmpty { return ownEntry.due }
         let due = voterRequests.lazy.filter { !$0.isDone }.map(\.due).min()
@@ -51,9 +54,9 @@ extension Controller {
         voterRequests.removeAll(where: \.isDone)
     }
 
-    /// Changes one voter now, or refuses to; REQUEST_TIMED_OUT stands for what may pass.
+    /// Appends a voter change now, or refuses it. REQUEST_TIMED_OUT marks a refusal that is worth a retry.
     ///
-    /// - Parameter appended: called when the new voters count, which is before they are committed.
+    /// - Parameter appended: called when the change is appended and takes effect, before it is committed.
     func propose(
         _ change: QuorumChange, appended: () -> Void = {}, completion: @escaping (CommandRefusal?) -> Void
     ) {
@@ -79,7 +82,7 @@ extension Controller {
         }
     }
 
-    /// The quorum as it looks from here; nil where another node leads.
+    /// The quorum's state for DescribeQuorum; nil unless this node is the leader.
     public var quorumReport: QuorumReport? {
         guard let description = quorum.description else { return nil }
         let monotonic = Duration.nanoseconds(Int64(timeSource.monotonicNanoseconds()))
@@ -100,7 +103,7 @@ extension Controller {
             observers: description.observers.map(replica))
     }
 
-    /// Where the voters listen for each other, by their IDs.
+    /// The endpoints of the voters for quorum requests, by node ID.
     public var voterEndpoints: [Int32: [KRaftVoter.Endpoint]] {
         Dictionary(
             quorum.voters.voters.map { voter in
@@ -111,15 +114,15 @@ extension Controller {
 
 /// The quorum as its leader sees it (KIP-595, KIP-836).
 public struct QuorumReport: Sendable {
-    /// A node that follows the log, or leads.
+    /// The replication state of one voter or observer.
     public struct Replica: Sendable {
         public let id: Int32
-        /// Nil where it is not known.
+        /// The ID of the replica's metadata directory; nil if unknown.
         public let directoryID: DirectoryID?
-        /// Up to where it has the log; nil before it has fetched from this leader.
+        /// The replica's log end offset; nil until it has fetched from this leader.
         public let logEndOffset: Offset?
-        /// When it last fetched, and when it last had all that there was, in milliseconds since the Unix
-        /// epoch.
+        /// When the replica last fetched, and when it was last caught up with the leader, in milliseconds
+        /// since the Unix epoch.
         public let lastFetchTimestamp: Int64?
         public let lastCaughtUpTimestamp: Int64?
     }

@@ -5,27 +5,26 @@ internal import LogStorage
 internal import RaftConsensus
 public import RecordFormat
 
-/// Follows the metadata log and tells what has become of the metadata; while its node leads the quorum, also
-/// decides commands and writes their records.
+/// The KRaft controller of a node. It applies committed metadata records and notifies observers. While its
+/// node leads the quorum, it also decides commands and appends their records.
 ///
-/// Owned by one lane: all calls come from its thread, and all completions and observers are called on it. A
-/// command is decided at once, against all records appended so far; its records are committed by the lane's
-/// next sync, which all commands of a turn share. Then the image moves, observers hear of it, and those who
-/// asked are answered, in this order.
+/// One lane owns it: all calls, completions and observers run on that lane. A command is decided immediately,
+/// against all records appended so far. Its records can commit after the lane's next sync, which all commands
+/// of a turn share. On commit the image is updated, then observers are notified, then the commands complete.
 public final class Controller {
     public let configuration: ControllerConfiguration
-    /// What decisions to come are bounded by; begins as `configuration` has it.
+    /// The limits and defaults for future commands; initially those of `configuration`.
     public var policy: CommandPolicy
-    /// What is committed.
+    /// The committed metadata.
     public var image: MetadataImage { committed.image }
     /// The offset after the last record that is in `image`.
     public var committedOffset: Offset { committed.endOffset }
-    /// What is committed and what is on its way to be.
+    /// The metadata including appended but uncommitted records. Commands are decided against it.
     private var pendingImage = MetadataImage()
     private(set) var committed = LoadedMetadata()
     private var pending: [Pending] = []
     let quorum: QuorumDriver
-    /// Where requests of the other members go.
+    /// Receives the Raft requests of other nodes, and sends this node's.
     public let endpoint: QuorumEndpoint
     let timeSource: any TimeSource
     private var generator: SeededGenerator
@@ -34,19 +33,20 @@ public final class Controller {
     private var state = State.stopped
     var snapshotState = SnapshotState()
     var confirmation = LeadershipConfirmation()
-    /// Changes of the voters that are under way.
+    /// The voter changes in progress.
     var voterRequests: [VoterRequest] = []
     var ownEntry = OwnVoterEntry()
     private(set) lazy var sessions = SessionKeeper(self, timeSource: timeSource)
-    /// How far the quorum is, where that is further than `committedOffset`: somebody is being told.
+    /// The highest commit offset that Raft has reported. It is ahead of `committedOffset` while records are
+    /// being delivered to observers.
     private var reportedOffset = Offset.zero
     private var isDelivering = false
 
     private enum State {
         case stopped
-        /// Follows, or leads and has not got all that was there before.
+        /// The node is not the leader, or is a new leader that has not yet applied all earlier records.
         case standby
-        /// Leads.
+        /// The node leads the quorum and decides commands.
         case active
         case failed(reason: String)
     }
@@ -55,14 +55,15 @@ public final class Controller {
         weak var observer: (any MetadataObserver)?
     }
 
-    /// Something appended, or only decided, that waits for all before it to be committed.
+    /// A command that waits until the log is committed up to `endOffset`. It may have no records of its own.
     private struct Pending {
         let endOffset: Offset
         let records: [MetadataRecord]
         let finish: (CommandRefusal?) -> Void
     }
 
-    /// - Parameter seed: of the generator that IDs and placements are drawn from; random in earnest.
+    /// Creates a controller, which does nothing until `start`.
+    /// - Parameter seed: seeds the generator for IDs and replica placement. Random, except in tests.
     public init(
         log: MetadataLog, configuration: ControllerConfiguration, timeSource: any TimeSource, seed: UInt64,
         logger: Logger
@@ -99,8 +100,7 @@ public final class Controller {
 
     // MARK: Time
 
-    /// When `tick` has something to do, in nanoseconds of the monotonic clock; nil: when something else has
-    /// happened.
+    /// When `tick` must be called next, in nanoseconds of the monotonic clock; nil if no timer is pending.
     public var nextDeadlineNanoseconds: UInt64? {
         var deadline = quorum.nextDeadline.map { UInt64(max(0, $0.wholeNanoseconds)) }
         if let other = endpoint.nextDeadlineNanoseconds { deadline = min(deadline ?? other, other) }
@@ -108,34 +108,33 @@ public final class Controller {
         return deadline
     }
 
-    /// Time has passed.
+    /// Handles expired timers: those of Raft, of waiting quorum requests and of voter changes.
     public func tick() {
         quorum.tick()
         endpoint.expire()
         tickVoters()
     }
 
-    /// Whether this node decides.
+    /// Whether this node is the active controller.
     public var isActive: Bool { if case .active = state { true } else { false } }
 
-    /// Why nothing is decided any more; nil while the controller works.
+    /// The error that has stopped the controller permanently; nil while it works.
     public var failure: String? { if case .failed(let reason) = state { reason } else { nil } }
 
     // MARK: Start
 
-    /// Takes part in the quorum. Where this node is the only voter it replays the log, leads, gives a new
-    /// cluster its first records and registers the broker of this node, and all of that is committed when
-    /// this returns.
+    /// Starts the controller. If this node is the only voter, it also replays the log, becomes leader, writes
+    /// the first records of a new cluster and registers its broker. All of that is committed on return.
     ///
-    /// - Parameter broker: of this node; nil for a controller alone.
-    /// - Returns: false where the log names other voters: then only the part has begun, as after `start`.
+    /// - Parameter broker: the registration of this node's broker; nil for a node that is only a controller.
+    /// - Returns: false if there are other voters. Then this has only joined the quorum, like `start()`.
     @discardableResult
     public func start(registering broker: RegisterBroker?) throws(ControllerError) -> Bool {
         try start()
         guard quorum.isOnlyVoter else { return false }
         do {
             try quorum.syncNow()
-            // What has to follow the first commit goes along with the registration.
+            // Append the records that had to wait for the first commit, so that they share the next sync.
             tick()
             var refusal: CommandRefusal?
             if let broker {
@@ -160,7 +159,7 @@ public final class Controller {
         return true
     }
 
-    /// Takes part in the quorum, as one of several: follows whoever leads, or leads.
+    /// Loads the newest snapshot and joins the quorum. Does not wait until a leader is elected.
     public func start() throws(ControllerError) {
         state = .standby
         do {
@@ -174,7 +173,7 @@ public final class Controller {
         }
     }
 
-    /// Begins to decide: this node leads, and all that was there before is in the image.
+    /// Makes this node the active controller, once it leads and has applied all records of earlier leaders.
     private func activate() {
         pendingImage = image
         state = .active
@@ -184,7 +183,7 @@ public final class Controller {
             own.append(Decision((), records: [.abortTransaction(AbortTransactionRecord())]))
         }
         if image.isEmpty { own.append(Decision((), records: bootstrapRecords)) }
-        // Earlier releases turned on eligible leader replicas without a minimum for all brokers.
+        // Earlier releases enabled eligible leader replicas without a cluster-wide min.insync.replicas.
         own.append(
             Decision((), records: ClusterMinimum.records(following: [], image, policy), isAtomic: false))
         for decision in own {
@@ -197,12 +196,12 @@ public final class Controller {
 
     // MARK: Commands
 
-    /// Decides a command and has its records written. `completion` is called once, on this lane: with the
-    /// outcome when everything that it rests on is committed, or with the reason why it was refused. After
-    /// `kafkaStorageError` it is not known whether it took effect.
+    /// Decides a command and appends its records. `completion` is called once, on this lane, with the outcome
+    /// or the refusal, after all records that the decision depends on are committed. After
+    /// `kafkaStorageError` it is unknown whether the command took effect.
     ///
-    /// - Parameter decided: called first, and before anything waits, with what is decided and not committed
-    ///   yet; not at all where the controller does not work.
+    /// - Parameter decided: called immediately with the uncommitted result. Not called if the controller
+    ///   cannot decide commands at present.
     public func submit<Command: ControllerCommand>(
         _ command: Command, decided: (Result<Command.Outcome, CommandRefusal>) -> Void = { _ in },
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
@@ -220,7 +219,7 @@ public final class Controller {
         } catch {
             generator = context.generator
             decided(.failure(error))
-            // The reason may rest on what is not committed yet.
+            // The refusal may depend on uncommitted records, so report it only after they are committed.
             return settle(command) { completion(.failure($0 ?? error)) }
         }
         generator = context.generator
@@ -237,7 +236,7 @@ public final class Controller {
         }
     }
 
-    /// Why nothing is decided here at present.
+    /// The error that every command gets while the controller is inactive, failed or overloaded; else nil.
     var refusalOfAll: CommandRefusal? {
         switch state {
         case .stopped: return CommandRefusal(.notController, "the controller is not running")
@@ -255,13 +254,14 @@ public final class Controller {
         CommandRefusal(.kafkaStorageError, "the metadata log cannot be used: \(reason)")
     }
 
-    /// Answers when all that has been appended is committed.
+    /// Calls `finish` once all records appended so far are committed.
     func wait(_ finish: @escaping (CommandRefusal?) -> Void) {
         if pending.isEmpty { return finish(nil) }
         pending.append(Pending(endOffset: quorum.endOffset, records: [], finish: finish))
     }
 
-    /// Answers when all before `offset`, to which the quorum has written of itself, is committed.
+    /// Calls `finish` once the log is committed up to `offset`. For control records that Raft itself
+    /// appended.
     func wait(for offset: Offset, _ finish: @escaping (CommandRefusal?) -> Void) {
         if quorum.hasCommitted(offset) { return finish(nil) }
         pending.append(Pending(endOffset: offset, records: [], finish: finish))
@@ -282,7 +282,8 @@ public final class Controller {
             do {
                 endOffset = try quorum.propose(part, version: version)
             } catch {
-                // The parts before this one go their way; the next start or command mends the rest.
+                // Batches already appended stay and may commit. A later command or restart completes the
+                // rest.
                 throw error
             }
             for record in part { applyToPending(record) }
@@ -292,7 +293,7 @@ public final class Controller {
         }
     }
 
-    /// Records of a decision that is not atomic, per batch.
+    /// The maximum records per batch when a decision that is not atomic is split into batches.
     static let recordsPerBatch = 1000
 
     private func applyToPending(_ record: MetadataRecord) {
@@ -305,8 +306,8 @@ public final class Controller {
 
     // MARK: Observers
 
-    /// Has `observer` told of all that is committed from now on; what was committed before is in the image
-    /// that is returned. Not retained.
+    /// Registers `observer`, without retaining it, for all records committed from now on.
+    /// - Returns: the image of the records committed so far.
     public func observe(_ observer: any MetadataObserver) -> MetadataImage {
         observers.removeAll { $0.observer == nil || $0.observer === observer }
         observers.append(WeakObserver(observer: observer))
@@ -320,10 +321,10 @@ public final class Controller {
         }
     }
 
-    /// Leaves the lead to another voter, if this node has it: for a node that is about to stop.
+    /// Hands the leadership to another voter, if this node is the leader. Call it before a shutdown.
     public func resign() { quorum.resign() }
 
-    /// Ends the work: what waits is refused. The log is closed by its `LogManager`.
+    /// Stops the controller and fails all waiting commands. The log is closed by its `LogManager`.
     public func stop() {
         state = .stopped
         quorum.stop()
@@ -341,7 +342,8 @@ public final class Controller {
 extension Controller: QuorumDriverDelegate {
     func quorumCommitted(upTo offset: Offset) {
         reportedOffset = max(reportedOffset, offset)
-        // Whoever is told may wait for the disk, which may bring the next report: that one comes after this.
+        // An observer or completion may sync the log and so re-enter here. The outer loop delivers that
+        // offset.
         if isDelivering { return }
         isDelivering = true
         while committedOffset < reportedOffset, failure == nil { deliver(upTo: reportedOffset) }
@@ -375,7 +377,7 @@ extension Controller: QuorumDriverDelegate {
         if case .standby = state, quorum.isLeader, quorum.hasCommittedItsEpoch { activate() }
     }
 
-    /// What this leadership has written is known, and need not be read.
+    /// Applies the committed records of this leader's own commands from memory, without reading the log.
     private func take(
         _ done: [Pending], upTo offset: Offset, noting delta: inout MetadataDelta
     ) -> [MetadataRecord] {
@@ -410,7 +412,7 @@ extension Controller: QuorumDriverDelegate {
             lookAtOwnEntry()
         }
         guard case .active = state else { return }
-        // What is under way may be committed by another leader; nobody here will know.
+        // The next leader may still commit the pending commands, but this node cannot tell, so they fail.
         state = .standby
         refuseAll(CommandRefusal(.notController, quorum.describedLeader))
     }

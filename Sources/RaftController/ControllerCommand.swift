@@ -6,14 +6,15 @@ public import RecordFormat
 /// A request to the controller. `decide` is a pure function of the metadata, the command and the context: it
 /// changes nothing.
 public protocol ControllerCommand: Sendable {
-    /// The answer, given once the records are committed.
+    /// The command's result, which the caller gets once the records are committed.
     associatedtype Outcome: Sendable
 
-    /// Whether an answer that writes nothing waits until the quorum has confirmed that this node still leads:
-    /// it is then as good as one that is written. Otherwise it may rest on outdated metadata.
+    /// Whether a result that writes no records waits until the quorum has confirmed that this node still
+    /// leads. Without that check, a deposed leader could respond from stale metadata.
     var isLinearizable: Bool { get }
 
-    /// - Throws: why the command as a whole is refused; then nothing is written.
+    /// Returns the records to append and the command's outcome.
+    /// - Throws: if the whole command is refused. Then nothing is written.
     func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Outcome>
@@ -23,7 +24,7 @@ extension ControllerCommand {
     public var isLinearizable: Bool { false }
 }
 
-/// Why a command was refused: Kafka's code, and a sentence that says what was wrong and what to do.
+/// Why a command was refused: a Kafka error code, and a message with the problem and its remedy.
 public struct CommandRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     public let code: ErrorCode
     public let message: String
@@ -36,13 +37,13 @@ public struct CommandRefusal: Error, Hashable, Sendable, CustomStringConvertible
     public var description: String { "\(code): \(message)" }
 }
 
-/// Records to be written, and what is answered when they are committed.
+/// The result of deciding a command: the records to append, and the outcome to report once they commit.
 public struct Decision<Outcome: Sendable>: Sendable {
     public var records: [MetadataRecord]
     public var outcome: Outcome
-    /// Whether the records must be committed as a whole. If not, a crash may leave the first of them.
+    /// Whether the records must commit all or none. If false, a crash may leave only a prefix of them.
     public var isAtomic: Bool
-    /// The quorum keeps this feature level itself, in control records.
+    /// Whether the command also raises kraft.version, which Raft stores in control records, not in `records`.
     var raisesKRaftVersion = false
 
     public init(_ outcome: Outcome, records: [MetadataRecord] = [], isAtomic: Bool = true) {
@@ -52,13 +53,13 @@ public struct Decision<Outcome: Sendable>: Sendable {
     }
 }
 
-/// Rules of the settings table, which this module does not import.
+/// Validation and defaults of settings, passed as closures because this module does not import Settings.
 public struct ConfigurationRules: Sendable {
-    /// Checks all settings of a resource as they would be; nil when they are valid, else what is wrong.
+    /// Validates the complete new settings of a resource. Returns an error message, or nil if they are valid.
     public var problem: @Sendable (ConfigurationResource, [String: String]) -> String?
-    /// Whether a setting is a list, to which entries can be added.
+    /// Whether a setting is a list, so that the operations append and subtract apply to it.
     public var isList: @Sendable (ConfigurationResourceType, String) -> Bool
-    /// The value of a setting that the resource does not have.
+    /// The default value of a setting, for resources that do not set it.
     public var defaultValue: @Sendable (ConfigurationResourceType, String) -> String?
 
     public init(
@@ -71,12 +72,12 @@ public struct ConfigurationRules: Sendable {
         self.defaultValue = defaultValue
     }
 
-    /// Accepts everything; every setting may be a list.
+    /// Rules that accept all settings and treat each as a list.
     public static let permissive = ConfigurationRules(
         problem: { _, _ in nil }, isList: { _, _ in true }, defaultValue: { _, _ in nil })
 }
 
-/// Limits of commands, and defaults for what they leave open.
+/// The limits on controller commands, and the defaults for values that requests omit.
 public struct CommandPolicy: Sendable {
     /// `num.partitions`.
     public var defaultPartitionCount: Int32 = 1
@@ -84,20 +85,21 @@ public struct CommandPolicy: Sendable {
     public var defaultReplicationFactor: Int16?
     /// `delete.topic.enable`
     public var allowsDeletion = true
-    /// The most records that one command may write, as in Kafka: one request cannot hold up the quorum.
+    /// The maximum records of one command, as in Kafka, so that a single request cannot stall the quorum.
     public var maximumRecordCount = 10_000
-    /// How many partitions a broker can hold; nil: any number.
+    /// The maximum number of partitions that a broker can hold; nil for no limit.
     public var partitionLimit: PartitionLimit?
-    /// `unclean.leader.election.enable` of topics without their own, where the metadata has none for all
-    /// brokers.
+    /// The default of `unclean.leader.election.enable`, if the metadata set it neither for the topic nor
+    /// cluster-wide.
     public var allowsUncleanLeaders = false
-    /// `min.insync.replicas` of topics without their own, where the metadata has none for all brokers: the
-    /// value of this node's configuration file or the default, which all nodes should share.
+    /// The default of `min.insync.replicas`, if the metadata set it neither for the topic nor cluster-wide.
+    /// It comes from this node's configuration, and should be the same on all nodes.
     public var minimumInSyncReplicas = 2
-    /// `dmq.ack.durability` is `synced`, for topics without their own, where the metadata has none for all
-    /// brokers. Brokers whose configuration file says otherwise do not claim to have all records.
+    /// Whether `dmq.ack.durability` is `synced`, if the metadata set it neither for the topic nor
+    /// cluster-wide. A broker whose configuration file differs does not claim to have all records after a
+    /// crash.
     public var acknowledgesOnlySynced = true
-    /// Whether brokers copy partitions from each other. Where they do not, a partition has one replica.
+    /// Whether brokers replicate partitions. If not, each partition has a single replica.
     public var copiesPartitions = true
     public var rules: ConfigurationRules
 
@@ -106,22 +108,22 @@ public struct CommandPolicy: Sendable {
     /// Whether partitions may have several replicas.
     func copiesPartitions(in image: MetadataImage) -> Bool { copiesPartitions && image.copiesPartitions }
 
-    /// Why a request for several replicas is refused.
+    /// The error message for a replication factor above 1 while the cluster does not support replication.
     static let noCopiesReason =
         "brokers do not copy partitions from each other yet; ask for a replication factor of 1, or upgrade "
         + "all nodes and set metadata.version to \(MetadataVersion.newest)"
 }
 
-/// What a decision may use besides the metadata.
+/// The inputs of a command's decision besides the metadata: offset, time, policy and randomness.
 public struct DecisionContext {
     /// The offset of the first record that the decision will write.
     public let nextOffset: Offset
-    /// The wall clock.
+    /// The current wall-clock time.
     public let now: Timestamp
     public let policy: CommandPolicy
-    /// How the quorum names its voters.
+    /// The quorum's kraft.version: 1 if voters have directory IDs, else 0.
     public let kraftVersion: Int16
-    /// For IDs, and to break ties.
+    /// The source of randomness for new IDs and for breaking ties.
     public var generator: SeededGenerator
 
     public init(
@@ -135,21 +137,22 @@ public struct DecisionContext {
         self.generator = generator
     }
 
-    /// 128 random bits.
+    /// Returns a new random 128-bit ID.
     mutating func newID() -> UniqueID { UniqueID(high: generator.next(), low: generator.next()) }
 
-    /// An ID that no topic has.
+    /// Returns a random topic ID that is neither reserved nor in use.
     mutating func newTopicID(_ topics: TopicsImage) -> TopicID {
         while true {
             let id = TopicID(newID())
-            // A dash in front looks like an option on command lines.
+            // An ID with a leading dash would look like an option on a command line.
             if !id.isReserved, topics[id] == nil, !id.description.hasPrefix("-") { return id }
         }
     }
 
-    /// Changes of partitions, then the record about the broker that they come from: where a crash leaves only
-    /// the first of them, the broker's next heartbeat or registration finds the rest. Changes that one
-    /// command may make are written as a whole.
+    /// Builds a decision from partition changes, followed by `last`, the broker record that causes them.
+    ///
+    /// The decision is atomic unless it exceeds `maximumRecordCount`. The broker record comes last so that,
+    /// if a crash leaves only some changes, the broker's next heartbeat or registration makes the rest.
     func decision<Outcome>(
         _ outcome: Outcome, _ changes: [MetadataRecord], last: MetadataRecord? = nil
     ) -> Decision<Outcome> {

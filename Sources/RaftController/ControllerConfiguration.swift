@@ -2,31 +2,33 @@ public import ClusterMetadata
 internal import RaftConsensus
 public import RecordFormat
 
-/// How the controller works.
+/// The settings of a node's controller.
 public struct ControllerConfiguration: Sendable {
     /// `node.id`.
     public var nodeID: Int32
     public var policy: CommandPolicy
-    /// Of the cluster: nodes of another one are not heard. Nil: any is.
+    /// The ID of this cluster. Quorum requests with another ID are refused; nil accepts all.
     public var clusterID: String?
-    /// Of this node's metadata directory; nil where the voters are known by number only (kraft.version 0).
+    /// The ID of this node's metadata directory; nil if voters have only node IDs (kraft.version 0).
     public var directoryID: DirectoryID?
-    /// The voters of a new quorum, which agree on them by being configured alike; without a directory ID
-    /// where it is not known (`DirectoryID.unassigned`). Empty: this node alone, unless `bootstrapNodes` are
-    /// given.
+    /// The initial voters of a new quorum, which must be configured alike on all of them. An unknown
+    /// directory ID is `DirectoryID.unassigned`. If this and `bootstrapNodes` are empty, this node is the
+    /// only voter.
     public var voters: [KRaftVoter] = []
-    /// Where the other members reach this node; none: as `voters` says.
+    /// The addresses at which other quorum members reach this node. If empty, its entry in `voters` is used.
     public var endpoints: [KRaftVoter.Endpoint] = []
-    /// Nodes that may know the quorum, for a node that does not.
+    /// The nodes to ask for the quorum's leader while this node does not know the voters.
     public var bootstrapNodes: [Int32] = []
     public var times = QuorumTimes()
-    /// `dmq.new.cluster.features`. Nil: those of `bootstrap.checkpoint`, or else the default.
+    /// `dmq.new.cluster.features`: the feature levels of a new cluster. If nil, those of
+    /// `bootstrap.checkpoint` are used, or else the defaults.
     public var initialFeatures: InitialFeatures?
     /// `metadata.log.max.record.bytes.between.snapshots`.
     public var snapshotByteCount: Int64 = 20 << 20
-    /// `metadata.log.max.snapshot.interval.ms`: a snapshot is made when something is not in one for so long.
+    /// `metadata.log.max.snapshot.interval.ms`: the longest time that a committed record stays in no
+    /// snapshot.
     public var snapshotMilliseconds: Int64 = 3_600_000
-    /// Commands that wait for their commit; more are refused, so that memory is bounded.
+    /// The maximum number of commands that wait for their commit. More are refused, which bounds memory.
     public var maximumPendingCount = 10_000
 
     public init(nodeID: Int32, policy: CommandPolicy) {
@@ -35,10 +37,10 @@ public struct ControllerConfiguration: Sendable {
     }
 }
 
-/// How long members of a quorum wait for each other, in milliseconds. All should have the same.
+/// The time-outs of the Raft quorum, in milliseconds. They should be the same on all members.
 public struct QuorumTimes: Hashable, Sendable {
-    /// `controller.quorum.fetch.timeout.ms`: a voter that has not heard of its leader for so long asks for
-    /// votes.
+    /// `controller.quorum.fetch.timeout.ms`: a voter starts an election after this time without contact to
+    /// the leader.
     public var fetch: Int64 = 500
     /// `controller.quorum.election.timeout.ms`
     public var election: Int64 = 250
@@ -48,7 +50,7 @@ public struct QuorumTimes: Hashable, Sendable {
     public var request: Int64 = 500
     /// `controller.quorum.retry.backoff.ms`
     public var retryBackoff: Int64 = 20
-    /// The longest that a member waits for an answer, which is where its time-outs have grown.
+    /// The longest time that a member waits for a response: `request` at the maximum election back-off.
     public var longestRequest: Int64 { request * Int64(RaftConfiguration.highestPatience) }
 
     public init() {}

@@ -3,7 +3,8 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Applies committed records, and notes what the image does not show of them.
+/// Applies committed records to the image, and tracks what the image lacks: when brokers were fenced, and
+/// which records Kafka cannot read.
 extension LoadedMetadata {
     mutating func take(
         _ entry: MetadataEntry, at offset: Offset, noting delta: inout MetadataDelta,
@@ -17,7 +18,8 @@ extension LoadedMetadata {
         }
     }
 
-    /// Applies a record of the time `lastTimestamp`.
+    /// Applies a record to the image. If it fences a broker, `lastTimestamp` is stored as the time of
+    /// fencing.
     mutating func apply(
         _ record: MetadataRecord, noting delta: inout MetadataDelta
     ) throws(MetadataImageError) {
@@ -33,7 +35,7 @@ extension LoadedMetadata {
         if wasUnfenced, let id, image.brokers[id]?.isFenced == true { fenceTimes[id] = lastTimestamp }
     }
 
-    /// Whether Kafka fails on an entry, or misreads it. Earlier releases of dmq wrote two such kinds.
+    /// Whether Kafka would reject or misread an entry. Earlier releases of dmq wrote two such kinds.
     private func isUnportable(_ entry: MetadataEntry) -> Bool {
         switch entry {
         case .control(.leaderChange(let change)):
@@ -49,7 +51,7 @@ extension LoadedMetadata {
 }
 
 extension Controller {
-    /// For how many milliseconds brokers have been fenced that were active before, by the wall clock.
+    /// For each fenced broker that was active before, the wall-clock milliseconds since it was fenced.
     public var fencedMilliseconds: [Int32: Int64] {
         let now = timeSource.wallClockMilliseconds()
         return committed.fenceTimes.filter { image.brokers[$0.key]?.isFenced == true }

@@ -4,22 +4,22 @@ public import LogStorage
 public import RecordFormat
 internal import SystemIO
 
-/// The metadata up to some place of the log.
+/// The metadata that result from a snapshot and the log's records up to `endOffset`.
 public struct LoadedMetadata: Sendable {
     public var image = MetadataImage()
     /// The offset after the last record that is in the image.
     public var endOffset = Offset.zero
     /// Time of the last record.
     public var lastTimestamp = Timestamp.none
-    /// A transaction of the log that has begun and not ended; its records are not in the image.
+    /// The open metadata transaction, if any. Its records enter the image only when it ends.
     public var transaction = MetadataTransaction()
-    /// The voters that the snapshot names; nil when there is no snapshot, or it names none.
+    /// The voters listed in the snapshot; nil if there is no snapshot or it lists none.
     var voters: [KRaftVoter]?
-    /// Where the image began.
+    /// The snapshot from which the image was loaded; nil if it was built from the log alone.
     public var snapshot: MetadataSnapshotID?
-    /// When brokers were fenced last; for those that are fenced in the snapshot, its time.
+    /// When each broker was last fenced. Brokers that are fenced in the snapshot get the snapshot's time.
     var fenceTimes: [Int32: Timestamp] = [:]
-    /// The offset after the last record that was replayed and that Kafka cannot read.
+    /// The offset after the last replayed record that Kafka cannot read; zero if there is none.
     var unportableEndOffset = Offset.zero
 }
 
@@ -29,7 +29,8 @@ public final class MetadataLog {
     public static let topic = "__cluster_metadata"
     public static let partition = TopicPartition(topic: topic, partition: 0)
 
-    /// Settings of the log: nothing is deleted but what snapshots stand for, and each append is synced.
+    /// The settings of the metadata log: no retention by time or size, because only records covered by a
+    /// snapshot may be deleted, and every append is synced.
     public static var settings: LogConfiguration {
         var settings = LogConfiguration()
         settings.segmentByteCount = 16 << 20
@@ -49,12 +50,12 @@ public final class MetadataLog {
     let logger: Logger
     private let lane: LogLane
 
-    /// Opens the log, or makes it, before all others: what it says decides what becomes of them. The log
-    /// belongs to `manager` from then on, which checkpoints and closes it.
+    /// Opens or creates the metadata log. Do this before opening other logs, because the metadata decide
+    /// which of them are kept. `manager` then owns the log, and checkpoints and closes it.
     ///
     /// - Parameters:
-    ///   - directoryPath: `metadata.log.dir`: where it is made when no directory has it; nil: the first that
-    ///     works.
+    ///   - directoryPath: `metadata.log.dir`, where the log is created if no log directory has it. Nil
+    ///     selects the first online directory.
     public init(
         in manager: LogManager, directoryPath: String? = nil, settings: LogConfiguration = settings,
         retention: MetadataRetention = MetadataRetention(), logger: Logger
@@ -73,9 +74,9 @@ public final class MetadataLog {
             if try PartitionMetadata.read(metadata, directory.fileSystem) == nil {
                 try PartitionMetadata(topicID: .clusterMetadata).write(to: metadata, directory.fileSystem)
             }
-            // A log is durable from its first record on, this one from now on: what its node promises is kept
-            // beside it, and must not go with the name of the directory, which a killed process may have made
-            // in memory only.
+            // Sync the log directory now, not only with the first record as for other logs: `quorum-state` is
+            // stored in this log's folder. A killed process may have created the folder without a sync, and a
+            // power loss would then delete it together with this node's vote.
             try directory.fileSystem.syncDirectory(directory.path)
         } catch let error as LogError {
             throw .log(error)
@@ -94,13 +95,14 @@ public final class MetadataLog {
 
     // MARK: Reading
 
-    /// Loads the newest sound snapshot. What the log has after it may not be committed: the quorum says how
-    /// far it is.
+    /// Loads the newest valid snapshot. The records after it are not applied, because they may be uncommitted
+    /// until Raft reports a high watermark.
     func load() throws(MetadataLogError) -> LoadedMetadata {
         try Self.mapping(log.path) {
             let loaded = try loadSnapshot()
             if loaded.endOffset > log.logEndOffset {
-                // What a snapshot stands for was synced before the snapshot was; only damage can lose it.
+                // Records are synced before a snapshot of them is written, so this means that the log is
+                // damaged.
                 logger.log(
                     .warn, "metadata log ends before its snapshot, begun anew behind it",
                     [
@@ -113,7 +115,7 @@ public final class MetadataLog {
         }
     }
 
-    /// Gives errors of reading the kind that they have for who uses the log.
+    /// Runs `body`, and converts the errors that it throws to `MetadataLogError`.
     static func mapping<Value>(
         _ path: String, _ body: () throws -> Value
     ) throws(MetadataLogError) -> Value {
@@ -152,10 +154,10 @@ public final class MetadataLog {
         return loaded
     }
 
-    /// Takes what the log has from `metadata.endOffset` up to `end` into `metadata`. All of it must be
-    /// written.
-    /// - Parameter applied: called with each record that was applied, in order; those of transactions when
-    ///   their transaction ends.
+    /// Applies the log's records from `metadata.endOffset` up to `end` to `metadata`. They must already be
+    /// written to the file.
+    /// - Parameter applied: called with each applied record, in order. Records of a transaction are applied
+    ///   when the transaction ends.
     func replay(
         into metadata: inout LoadedMetadata, upTo end: Offset, noting delta: inout MetadataDelta,
         applied: (MetadataRecord) -> Void = { _ in }
@@ -177,9 +179,9 @@ public final class MetadataLog {
         }
     }
 
-    /// Calls `body` with each batch from the one on that holds `offset`, in a buffer that the next one
-    /// overwrites.
-    /// - Returns: the offset after the last of them.
+    /// Calls `body` with each batch below `end`, starting with the one that contains `offset`. All calls
+    /// share one buffer, so `body` must not keep it.
+    /// - Returns: the offset after the last batch.
     @discardableResult
     func forEachBatch(
         from offset: Offset, below end: Offset, _ body: (IOBuffer, RecordBatchHeader) throws -> Void
@@ -202,15 +204,16 @@ public final class MetadataLog {
 
     // MARK: Writing
 
-    /// Appends a batch; it counts when `log.syncedEndOffset` has passed it, which the log's observer hears.
-    /// - Returns: the offset after it.
+    /// Queues a batch for appending. It is durable once `log.syncedEndOffset` has passed it, which is
+    /// reported to the log's observer.
+    /// - Returns: the offset after the batch.
     func append(_ batch: [UInt8], epoch: LeaderEpoch) throws(LogError) -> Offset {
         let appended = try log.appendAsLeader(
             BufferSlice(IOBuffer(copying: batch)), leaderEpoch: epoch, origin: .coordinator, durably: true)
         return appended.lastOffset + 1
     }
 
-    /// A snapshot of what the log holds up to `id`, to be written.
+    /// Creates the job that writes `image` as the snapshot `id`.
     func snapshotJob(
         _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID, lastTimestamp: Timestamp
     ) -> SnapshotJob {
@@ -219,15 +222,16 @@ public final class MetadataLog {
             retention: retention, logByteCount: log.byteCount)
     }
 
-    /// What it means that a snapshot could not be written.
+    /// Converts a failed snapshot write to a `LogError`. Takes the log directory offline, unless the cause is
+    /// a lack of disk space or file descriptors.
     func snapshotFailed(_ error: IOError) -> LogError {
-        // Nothing that is needed was lost for want of room.
+        // A full disk is not fatal: the log still has all records.
         if error.meansNoRoom { return .noSpace(path: log.directory.path) }
         if error.meansNoHandle { return .tooManyOpenFiles(path: log.directory.path) }
         return log.directory.fail(error)
     }
 
-    /// Lets go of what a snapshot stands for.
+    /// Deletes the records before `offset`, which a snapshot must cover.
     func deleteRecords(before offset: Offset) throws(LogError) {
         log.advanceHighWatermark(to: offset)
         if offset > log.logStartOffset { try log.advanceLogStart(to: offset) }

@@ -6,11 +6,11 @@ public import RecordFormat
 public enum MetadataLogError: Error, Sendable, CustomStringConvertible {
     case log(LogError)
     case stateFile(StateFileError)
-    /// A record or a batch that cannot be understood.
+    /// A record or batch of the log cannot be decoded or applied.
     case unreadable(path: String, MetadataBatchError)
-    /// The log begins behind the newest snapshot that can be read.
+    /// Records are missing: the log starts after the end of the newest readable snapshot.
     case gap(path: String, logStartOffset: Offset, snapshot: MetadataSnapshotID?)
-    /// The log is that of a quorum with other voters.
+    /// The log belongs to a quorum with other voters than the configured ones.
     case otherVoters(path: String, found: [Int32], expected: [Int32])
 
     public var description: String {

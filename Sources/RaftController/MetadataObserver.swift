@@ -1,23 +1,24 @@
 public import ClusterMetadata
 public import RecordFormat
 
-/// Follows the committed metadata. Called on the controller's lane, in the order of the log; hands what it
-/// hears on to where it is needed.
+/// Receives committed metadata changes, to pass them on to other components. Called on the controller's lane,
+/// in log order.
 public protocol MetadataObserver: AnyObject {
-    /// Records were committed. Comes before whoever asked for them is answered.
+    /// Called when records were committed, before the commands that wrote them complete.
     func metadataAdvanced(_ update: MetadataUpdate)
-    /// The node was so far behind that it was given a snapshot: what was known before is replaced by it.
+    /// Called when a snapshot from the leader has replaced all metadata, because this node was too far
+    /// behind.
     func metadataReplaced(_ image: MetadataImage)
-    /// Something was committed that is no metadata: who leads the quorum, or who votes in it.
+    /// Called when only Raft control records were committed, such as a change of leader or voters.
     func quorumAdvanced(to offset: Offset)
-    /// Another node leads the quorum, or none (nil), or this one has begun or ceased to decide.
+    /// Called when the quorum's leader changes (nil: none), or this controller becomes active or inactive.
     func leadershipChanged(leaderID: Int32?, isActive: Bool)
 }
 
 extension MetadataObserver {
-    /// Does nothing: the metadata are as they were.
+    /// Does nothing by default, because control records do not change the metadata.
     public func quorumAdvanced(to offset: Offset) {}
 
-    /// Does nothing: most do not care who decides.
+    /// Does nothing by default, because most observers do not depend on which controller is active.
     public func leadershipChanged(leaderID: Int32?, isActive: Bool) {}
 }

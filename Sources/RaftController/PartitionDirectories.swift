@@ -2,13 +2,14 @@ public import ClusterMetadata
 public import LogStorage
 public import RecordFormat
 
-/// What becomes of the partitions' directories that a node finds at its start, by what the metadata says.
+/// Decides from the metadata whether each partition directory found at start-up is opened or set aside.
 public struct PartitionDirectories: Sendable {
     private let image: MetadataImage
     private let nodeID: Int32
     private let settings: @Sendable (String, [String: String]) -> LogConfiguration
 
-    /// - Parameter settings: of a topic's logs, by its name and the settings that the topic has of its own.
+    /// Creates the rules for node `nodeID`.
+    /// - Parameter settings: returns a topic's log configuration, given its name and its own settings.
     public init(
         _ image: MetadataImage, nodeID: Int32,
         settings: @escaping @Sendable (String, [String: String]) -> LogConfiguration
@@ -18,10 +19,10 @@ public struct PartitionDirectories: Sendable {
         self.settings = settings
     }
 
-    /// For `LogStore.recoverLogs(choosing:)`: those of partitions that this node has are opened, that of the
-    /// metadata itself, which is open already, is left, and all others are set aside.
+    /// The choice for `LogStore.recoverLogs(choosing:)`: opens the logs of this node's replicas, skips the
+    /// metadata log, which is already open, and sets all others aside.
     ///
-    /// - Parameter topicID: that the directory was made for; nil when it does not say.
+    /// - Parameter topicID: the topic ID stored in the directory; nil if it has none.
     public func choice(_ partition: TopicPartition, _ topicID: TopicID?) -> FoundLogChoice {
         if partition == MetadataLog.partition { return .leave }
         guard let topic = image.topics[partition.topic] else {

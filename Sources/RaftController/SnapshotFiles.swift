@@ -4,9 +4,9 @@ internal import LogStorage
 internal import RecordFormat
 internal import SystemIO
 
-/// The snapshots in the metadata log's directory. ClusterMetadata/MetadataSnapshot.swift says what is in one.
+/// The snapshot files in the metadata log's directory. ClusterMetadata/MetadataSnapshot.swift has the format.
 struct SnapshotFiles {
-    /// A snapshot that is being written has this after its name; it is removed when the log is opened.
+    /// The file name suffix of an incomplete snapshot. Such files are deleted when the log is opened.
     static let partSuffix = ".part"
 
     let directory: LogDirectory
@@ -14,18 +14,18 @@ struct SnapshotFiles {
 
     private var fileSystem: any FileSystem { directory.fileSystem }
 
-    /// The snapshots that there are, the newest first.
+    /// The IDs of all complete snapshots, newest first.
     func list() throws(IOError) -> [MetadataSnapshotID] {
         try fileSystem.contents(ofDirectory: path).filter { $0.kind == .regular }
             .compactMap { MetadataSnapshotID(fileName: $0.name) }.sorted(by: >)
     }
 
-    /// Nil where there is no such snapshot.
+    /// The file attributes of a snapshot; nil if it does not exist.
     func attributes(of id: MetadataSnapshotID) throws(IOError) -> FileAttributes? {
         try fileSystem.attributes(of: LogLayout.path(path, id.fileName))
     }
 
-    /// Removes what an earlier process did not finish.
+    /// Deletes the incomplete snapshot files that an earlier process left behind.
     func removeUnfinished() throws(IOError) {
         for entry in try fileSystem.contents(ofDirectory: path)
         where entry.kind == .regular && entry.name.hasSuffix(Self.partSuffix) {
@@ -33,8 +33,8 @@ struct SnapshotFiles {
         }
     }
 
-    /// Writes a snapshot. On return it is on stable storage under its name; after an error or a crash there
-    /// is nothing under it, or all of it.
+    /// Writes a snapshot to a temporary file, syncs it, renames it and syncs the directory. So it is durable
+    /// on return, and an error or crash never leaves a partial snapshot under the final name.
     func write(
         _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID, lastTimestamp: Timestamp,
         now: Timestamp
@@ -48,7 +48,7 @@ struct SnapshotFiles {
         try names.sync()
     }
 
-    /// Replaces what is in a file by a snapshot. On return that is on stable storage.
+    /// Overwrites `file` with a snapshot of `image`, and syncs it.
     static func fill(
         _ file: any File, _ image: MetadataImage, voters: [KRaftVoter]?, _ id: MetadataSnapshotID,
         lastTimestamp: Timestamp, now: Timestamp
@@ -63,7 +63,7 @@ struct SnapshotFiles {
         try file.sync(.full)
     }
 
-    /// Reads a snapshot whole.
+    /// Reads a complete snapshot into memory.
     func read(_ id: MetadataSnapshotID) throws(SnapshotFileError) -> LoadedMetadata {
         try read(id, named: id.fileName)
     }
@@ -104,9 +104,9 @@ struct SnapshotFiles {
         }
     }
 
-    // MARK: Those of a leader
+    // MARK: Snapshots fetched from the leader
 
-    /// Writes a part of a snapshot that comes in parts; the first begins it anew.
+    /// Writes a chunk of a fetched snapshot to its temporary file. A chunk at position 0 truncates the file.
     func writePart(_ id: MetadataSnapshotID, _ bytes: [UInt8], at position: Int64) throws(IOError) {
         let file = try fileSystem.open(partPath(id), .createOrOpen)
         if position == 0 { try file.truncate(to: 0) }
@@ -114,7 +114,7 @@ struct SnapshotFiles {
         try file.write([BufferSlice(IOBuffer(copying: bytes))], at: position)
     }
 
-    /// Checks a snapshot of which all parts have come, and puts it in place, durably.
+    /// Validates a fully fetched snapshot, syncs it, renames it to its final name and syncs the directory.
     func completeParts(_ id: MetadataSnapshotID) throws(SnapshotFileError) -> LoadedMetadata {
         let loaded = try read(id, named: id.fileName + Self.partSuffix)
         do {
@@ -132,7 +132,8 @@ struct SnapshotFiles {
         LogLayout.path(path, id.fileName + Self.partSuffix)
     }
 
-    /// A part of a snapshot's bytes, and how many it has; nil where there is no such snapshot or position.
+    /// Reads a chunk of a snapshot for FetchSnapshot, and the file's total size. Returns nil if the snapshot
+    /// does not exist or `position` is outside it.
     func readPart(
         _ id: MetadataSnapshotID, at position: Int64, maximumByteCount: Int
     ) throws(IOError) -> (bytes: [UInt8], size: Int64)? {
@@ -167,7 +168,7 @@ enum SnapshotFileError: Error, CustomStringConvertible {
     }
 }
 
-/// Reads the batches of a file one after the other, each into the same memory.
+/// Reads the record batches of a file in sequence, reusing one buffer.
 struct BatchFile {
     let file: any File
     let endPosition: Int64
@@ -180,7 +181,7 @@ struct BatchFile {
         self.endPosition = endPosition
     }
 
-    /// The next batch at the start of a buffer that the next call overwrites, nil at the end.
+    /// Reads the next batch into the start of the buffer, which the next call overwrites. Nil at the end.
     mutating func next() throws -> (IOBuffer, RecordBatchHeader)? {
         guard position < endPosition else { return nil }
         let left = Int(min(endPosition - position, Int64(MetadataBatch.maximumByteCount)))

@@ -4,11 +4,11 @@ internal import LogStorage
 internal import RecordFormat
 internal import SystemIO
 
-/// How much of the metadata's past is kept, beside what two snapshots need.
+/// Limits on the old snapshots and metadata log that are kept. The two newest snapshots are always kept.
 public struct MetadataRetention: Sendable {
-    /// `metadata.max.retention.bytes`, of the log and its snapshots; -1: without limit.
+    /// `metadata.max.retention.bytes`: the maximum size of log and snapshots together; -1 for no limit.
     public var byteCount: Int64
-    /// `metadata.max.retention.ms`, of a snapshot; -1: without limit.
+    /// `metadata.max.retention.ms`: the maximum age of a snapshot; -1 for no limit.
     public var milliseconds: Int64
 
     public init(byteCount: Int64 = 0, milliseconds: Int64 = 0) {
@@ -17,13 +17,14 @@ public struct MetadataRetention: Sendable {
     }
 }
 
-/// A snapshot on its way to the disk. That takes a second for 100,000 partitions, which no lane waits for:
-/// `Controller.beginMaintenance` makes it, whatever thread writes it, and `Controller.finish` takes it over.
+/// The work of writing one snapshot, which takes a second for 100,000 partitions and so must not block a
+/// lane. `Controller.beginMaintenance` creates the job, any thread writes it, and `Controller.finish`
+/// completes it.
 public final class SnapshotJob: @unchecked Sendable {
-    // @unchecked: belongs to whoever does the next step.
+    // @unchecked: the job is handed from thread to thread, and only one uses it at a time.
 
-    /// Two are always there: the log still holds what lies between them, so that one that turns out damaged
-    /// loses nothing.
+    /// The minimum number of snapshots kept, with the log between them, so that no metadata are lost if the
+    /// newest snapshot is damaged.
     private static let keptCount = 2
 
     let id: MetadataSnapshotID
@@ -33,9 +34,9 @@ public final class SnapshotJob: @unchecked Sendable {
     private let now: Timestamp
     private let files: SnapshotFiles
     private let retention: MetadataRetention
-    /// Of the log, when the job was made.
+    /// The size of the metadata log when the job was created.
     let logByteCount: Int64
-    /// Where the log may start once the snapshot is there, nil: as before. Set by `write`.
+    /// Set by `write`: the error, or the offset before which the log may be deleted (nil: delete nothing).
     private(set) var result: Result<Offset?, IOError>?
 
     init(
@@ -52,7 +53,7 @@ public final class SnapshotJob: @unchecked Sendable {
         self.logByteCount = logByteCount
     }
 
-    /// Writes the snapshot, durably, and removes those that are not needed any more.
+    /// Writes and syncs the snapshot, then deletes old snapshots beyond the retention limits.
     public func write() {
         do throws(IOError) {
             try files.write(image, voters: voters, id, lastTimestamp: lastTimestamp, now: now)

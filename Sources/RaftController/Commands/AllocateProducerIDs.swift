@@ -2,9 +2,9 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// Gives a broker a block of producer IDs that nobody else has or will have (KIP-730).
+/// Allocates a block of producer IDs to a broker. No ID is ever allocated twice (KIP-730).
 public struct AllocateProducerIDs: ControllerCommand {
-    /// Producer IDs that follow each other.
+    /// A range of consecutive producer IDs.
     public struct Block: Hashable, Sendable {
         public let first: ProducerID
         public let count: Int32
@@ -15,11 +15,11 @@ public struct AllocateProducerIDs: ControllerCommand {
         }
     }
 
-    /// IDs in a block, as in Kafka.
+    /// The number of IDs in a block, as in Kafka.
     public static let blockCount: Int32 = 1000
 
     public var brokerID: Int32
-    /// Of the broker's registration.
+    /// The epoch of the broker's registration.
     public var brokerEpoch: Int64
 
     public init(brokerID: Int32, brokerEpoch: Int64) {

@@ -2,12 +2,12 @@ internal import Base
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Changes quotas of clients, each entity on its own (KIP-546).
+/// Changes client quotas (KIP-546). Each entity has its own outcome.
 public struct AlterClientQuotas: ControllerCommand {
-    /// What is to become of the quotas of one entity.
+    /// The quota changes for one entity.
     public struct Change: Hashable, Sendable {
         public var entity: ClientQuotaEntity
-        /// The quotas by their keys; nil removes one.
+        /// The new quota values by key; nil removes a quota.
         public var values: [String: Double?]
 
         public init(_ entity: ClientQuotaEntity, _ values: [String: Double?]) {
@@ -16,15 +16,15 @@ public struct AlterClientQuotas: ControllerCommand {
         }
     }
 
-    /// What became of the changes of one entity.
+    /// The outcome for one entity.
     public struct EntityOutcome: Sendable {
         public let entity: ClientQuotaEntity
-        /// Nil: done.
+        /// The error; nil on success.
         public let refusal: CommandRefusal?
     }
 
     public var changes: [Change]
-    /// Nothing is changed.
+    /// If true, the request is only validated and nothing is changed.
     public var validateOnly: Bool
 
     public init(_ changes: [Change], validateOnly: Bool = false) {
@@ -32,7 +32,7 @@ public struct AlterClientQuotas: ControllerCommand {
         self.validateOnly = validateOnly
     }
 
-    /// The outcomes are in the order of the changes; an entity that is named twice has one outcome.
+    /// The outcomes are in the order of the changes; an entity that is listed twice gets one error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[EntityOutcome]> {
@@ -52,7 +52,7 @@ public struct AlterClientQuotas: ControllerCommand {
                 let current = image.clientQuotas[change.entity]
                 for (key, value) in change.values.sorted(by: { $0.key < $1.key }) {
                     try kind.check(key, value)
-                    // Only what differs is written.
+                    // Write a record only if the value changes.
                     if current[key] != value {
                         records.append(.clientQuota(change.entity.record(key, value)))
                     }
@@ -67,13 +67,13 @@ public struct AlterClientQuotas: ControllerCommand {
     }
 }
 
-/// What a quota may be for, and which keys go with that.
+/// The kind of entity that a quota applies to, which determines the valid quota keys.
 private enum QuotaEntityKind {
     case userOrClient
     case address
 
     private static let clientKeys: [String: Bool] = [
-        // Whether the value must be a whole number.
+        // True for the quotas whose value must be a whole number.
         "producer_byte_rate": true, "consumer_byte_rate": true, "request_percentage": false,
         "controller_mutation_rate": false,
     ]
@@ -108,7 +108,7 @@ private enum QuotaEntityKind {
         }
     }
 
-    /// Whether text is shaped as an address of IPv4 or IPv6.
+    /// Whether `text` looks like an IPv4 or IPv6 address.
     private static func isAddress(_ text: String) -> Bool {
         if text.utf8.contains(UInt8(ascii: ":")) {
             return text.utf8.count <= 45
@@ -130,7 +130,7 @@ private enum QuotaEntityKind {
         guard value.isFinite, value > 0 else {
             throw CommandRefusal(.invalidRequest, "\(key) must be above 0, not \(value)")
         }
-        // As Kafka, which allows for what arithmetic leaves.
+        // Tolerate floating-point rounding errors, as Kafka does.
         if isWhole, abs(value - value.rounded()) > 1e-6 {
             throw CommandRefusal(.invalidRequest, "\(key) must be a whole number, not \(value)")
         }

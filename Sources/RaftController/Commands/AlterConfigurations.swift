@@ -2,30 +2,30 @@ internal import Base
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// What becomes of one setting; raw values are the protocol's (KIP-339).
+/// An operation on one setting in IncrementalAlterConfigs. Raw values are those of the protocol (KIP-339).
 public enum ConfigurationOperation: Int8, Hashable, Sendable, CaseIterable {
     case set = 0
     case delete = 1
-    /// Adds to a list.
+    /// Adds entries to a list setting.
     case append = 2
-    /// Takes from a list.
+    /// Removes entries from a list setting.
     case subtract = 3
 }
 
-/// What became of the changes of one resource.
+/// The outcome of changing the settings of one resource.
 public struct ConfigurationOutcome: Sendable {
     public let resource: ConfigurationResource
-    /// Nil: done.
+    /// The error; nil on success.
     public let refusal: CommandRefusal?
 }
 
-/// Changes single settings of resources, each resource on its own (KIP-339).
+/// Changes individual settings of resources (KIP-339). Each resource succeeds or fails independently.
 public struct IncrementalAlterConfigurations: ControllerCommand {
-    /// What is to become of one setting.
+    /// The change of one setting.
     public struct Change: Hashable, Sendable {
         public var name: String
         public var operation: ConfigurationOperation
-        /// Not needed to delete.
+        /// The operation's value; ignored for `delete`.
         public var value: String?
 
         public init(name: String, operation: ConfigurationOperation, value: String? = nil) {
@@ -35,7 +35,7 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         }
     }
 
-    /// What is to become of the settings of one resource.
+    /// The changes to the settings of one resource.
     public struct ResourceChanges: Hashable, Sendable {
         public var resource: ConfigurationResource
         public var changes: [Change]
@@ -47,7 +47,7 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
     }
 
     public var resources: [ResourceChanges]
-    /// Nothing is changed.
+    /// If true, the request is only validated and nothing is changed.
     public var validateOnly: Bool
 
     public init(_ resources: [ResourceChanges], validateOnly: Bool = false) {
@@ -55,7 +55,7 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         self.validateOnly = validateOnly
     }
 
-    /// The outcomes are in the order of the resources; one that is named twice has one outcome.
+    /// The outcomes are in the order of the resources. A resource that is listed twice gets one error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[ConfigurationOutcome]> {
@@ -99,12 +99,12 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         return settings
     }
 
-    /// A list with entries added or taken away.
+    /// Adds the entries of `value` to the comma-separated list `text`, or removes them from it.
     private static func combine(
         _ text: String, _ operation: ConfigurationOperation, _ value: String
     ) -> String {
         func parts(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }
-        // Both lists are as long as clients like.
+        // Clients control the length of both lists, so use sets to avoid quadratic time.
         let entries = parts(text)
         if operation == .subtract {
             let removed = NameSet(parts(value))
@@ -115,12 +115,13 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
     }
 }
 
-/// Replaces all settings of resources, each resource on its own: what is not named goes back to its default.
+/// Replaces all settings of resources: omitted settings revert to their defaults. Each resource succeeds or
+/// fails independently.
 public struct AlterConfigurations: ControllerCommand {
     /// The new settings of one resource.
     public struct Replacement: Hashable, Sendable {
         public var resource: ConfigurationResource
-        /// All that it is to have; those with nil are refused.
+        /// The complete new settings. A nil value is an error.
         public var settings: [String: String?]
 
         public init(_ resource: ConfigurationResource, _ settings: [String: String?]) {
@@ -130,7 +131,7 @@ public struct AlterConfigurations: ControllerCommand {
     }
 
     public var resources: [Replacement]
-    /// Nothing is changed.
+    /// If true, the request is only validated and nothing is changed.
     public var validateOnly: Bool
 
     public init(_ resources: [Replacement], validateOnly: Bool = false) {
@@ -138,7 +139,7 @@ public struct AlterConfigurations: ControllerCommand {
         self.validateOnly = validateOnly
     }
 
-    /// The outcomes are in the order of the resources; one that is named twice has one outcome.
+    /// The outcomes are in the order of the resources. A resource that is listed twice gets one error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[ConfigurationOutcome]> {
@@ -157,7 +158,7 @@ public struct AlterConfigurations: ControllerCommand {
     }
 }
 
-/// What both ways of changing settings have in common.
+/// The validation and record building that `AlterConfigurations` and its incremental variant share.
 private enum ConfigurationPlan {
     static func decide<Changes>(
         _ plans: [(ConfigurationResource, Changes)], _ image: MetadataImage, _ context: DecisionContext,
@@ -224,7 +225,7 @@ private enum ConfigurationPlan {
         }
     }
 
-    /// Only what differs is written.
+    /// Returns a record for each setting that differs between `old` and `new`.
     private static func difference(
         _ resource: ConfigurationResource, _ old: [String: String], _ new: [String: String]
     ) -> [MetadataRecord] {

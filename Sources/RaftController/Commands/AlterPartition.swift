@@ -3,19 +3,20 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A leader reports which replicas are in sync with it (KIP-497, KIP-841); or, while there is no
-/// leader, a crashed replica reports where its log ends.
+/// A partition leader's request to change the in-sync replicas (KIP-497, KIP-841). While a partition has no
+/// leader, crashed replicas also use it to report their log end.
 public struct AlterPartition: ControllerCommand {
-    /// The report about one partition.
+    /// The requested change of one partition.
     public struct Change: Hashable, Sendable {
         public var topicID: TopicID
         public var partition: Int32
         public var leaderEpoch: LeaderEpoch
         public var partitionEpoch: Int32
-        /// Node IDs with the epochs of the brokers (KIP-903); nil: not known.
+        /// The proposed in-sync replicas: node IDs with their broker epochs (KIP-903), which are nil if
+        /// unknown.
         public var inSyncReplicas: [Int32: Int64?]
         public var leaderRecoveryState: LeaderRecoveryState
-        /// Of a crashed replica, which names no in-sync replicas.
+        /// The log end of a crashed replica. If this is set, `inSyncReplicas` is ignored.
         public var report: LogEndReport?
 
         public init(
@@ -31,7 +32,7 @@ public struct AlterPartition: ControllerCommand {
         }
     }
 
-    /// A partition as it is after the change.
+    /// The state of a partition after the change.
     public struct AlteredPartition: Hashable, Sendable {
         public let leader: Int32
         public let leaderEpoch: LeaderEpoch
@@ -64,7 +65,7 @@ public struct AlterPartition: ControllerCommand {
         let partition: Int32
     }
 
-    /// The answer about one partition.
+    /// The outcome for one partition.
     public struct PartitionOutcome: Sendable {
         public let topicID: TopicID
         public let partition: Int32
@@ -109,7 +110,7 @@ public struct AlterPartition: ControllerCommand {
                 let record = transition(change, before, rules[topic.name], image).record()
                 if let record { records.append(.partitionChange(record)) }
                 let after = record.map { before.applying($0) } ?? before
-                // The change may end a reassignment that takes the lead from this broker, or let it stop.
+                // The change may move the leadership: it can end a reassignment or a controlled shutdown.
                 result =
                     after.leader == brokerID || change.report != nil
                     ? .success(AlteredPartition(after))
@@ -147,7 +148,7 @@ public struct AlterPartition: ControllerCommand {
             return transition
         }
         var inSync = partition.replicas.filter { change.inSyncReplicas.keys.contains($0) }
-        // A leader that is about to stop hands over as soon as another replica is in sync.
+        // A leader in controlled shutdown hands over as soon as another replica is in sync.
         if inSync.count > 1, !image.canLead(brokerID, partition) { inSync.removeAll { $0 == brokerID } }
         transition.inSyncReplicas = inSync
         transition.recoveryState = change.leaderRecoveryState
@@ -155,13 +156,13 @@ public struct AlterPartition: ControllerCommand {
         return transition
     }
 
-    /// Refuses what a leader cannot say: it has older or newer metadata than the controller, or names
-    /// replicas that cannot be in sync.
+    /// Refuses a change whose epochs differ from the controller's, or that lists replicas that cannot be in
+    /// sync.
     private func check(
         _ change: Change, _ partition: PartitionImage, _ image: MetadataImage
     ) throws(CommandRefusal) {
         if change.report != nil {
-            // The partition epoch grows with the reports of other replicas, and does not matter.
+            // Ignore the partition epoch, because the reports of other crashed replicas increase it.
             if partition.leader == PartitionImage.noLeader, change.leaderEpoch == partition.leaderEpoch {
                 return
             }
@@ -187,7 +188,7 @@ public struct AlterPartition: ControllerCommand {
         }
         for (id, epoch) in named.sorted(by: { $0.key < $1.key }) {
             let known = image.brokers[id]?.epoch
-            // The leader's epoch was checked, and it leads until it has stopped.
+            // The leader stays eligible during its controlled shutdown. Its broker epoch was checked before.
             let isActive = id == brokerID || image.canLead(id, partition)
             guard isActive, epoch ?? known == known else {
                 throw CommandRefusal(
@@ -198,7 +199,7 @@ public struct AlterPartition: ControllerCommand {
     }
 
     private func checkEpochs(_ change: Change, _ partition: PartitionImage) throws(CommandRefusal) {
-        // The leader knows of changes that are not known here: another node is controller.
+        // The leader has newer metadata than this node, so another node must be the active controller.
         if change.leaderEpoch > partition.leaderEpoch || change.partitionEpoch > partition.partitionEpoch {
             throw CommandRefusal(
                 .notController,

@@ -2,13 +2,14 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// Gives partitions other replicas, each on its own (KIP-455). The change begins at once and ends when all
-/// new replicas are in sync.
+/// Starts or cancels partition reassignments (KIP-455), each partition independently. A reassignment begins
+/// immediately and ends when all target replicas are in sync.
 public struct AlterPartitionReassignments: ControllerCommand {
-    /// Where the replicas of one partition are to go.
+    /// The target replicas of one partition.
     public struct Target: Hashable, Sendable {
         public var partition: TopicPartition
-        /// Node IDs, the preferred leader first; nil: back to what was before, if a change is under way.
+        /// The node IDs of the target replicas, preferred leader first. Nil cancels a reassignment in
+        /// progress.
         public var replicas: [Int32]?
 
         public init(_ partition: TopicPartition, replicas: [Int32]?) {
@@ -20,12 +21,12 @@ public struct AlterPartitionReassignments: ControllerCommand {
     /// The outcome for one partition.
     public struct PartitionOutcome: Sendable {
         public let partition: TopicPartition
-        /// Nil: the reassignment has begun, or is complete.
+        /// The error; nil if the reassignment has begun or is complete.
         public let refusal: CommandRefusal?
     }
 
     public var targets: [Target]
-    /// Whether a partition may get more or fewer replicas than it has (KIP-860).
+    /// Whether a reassignment may change a partition's replication factor (KIP-860).
     public var allowsFactorChange: Bool
 
     public init(_ targets: [Target], allowsFactorChange: Bool = true) {
@@ -77,7 +78,8 @@ public struct AlterPartitionReassignments: ControllerCommand {
         return transition.record()
     }
 
-    /// The replicas that a partition had before it was reassigned.
+    /// The original replicas, for cancelling a reassignment. Throws if none is in progress, or if cancelling
+    /// would lose committed records and unclean elections are off.
     private func replicasToReturnTo(
         _ place: TopicPartition, _ partition: PartitionImage, _ rules: ReplicationRules.Topic
     ) throws(CommandRefusal) -> [Int32] {

@@ -2,19 +2,18 @@ public import ClusterMetadata
 public import KafkaProtocol
 internal import Security
 
-/// Changes the SCRAM credentials of users (KIP-554). Users are changed one by one, so that one may be refused
-/// and the others not.
+/// Changes the SCRAM credentials of users (KIP-554). Each user succeeds or fails independently.
 public struct AlterScramCredentials: ControllerCommand {
-    /// What became of a user.
+    /// The outcome for one user.
     public struct UserOutcome: Sendable, Equatable {
         public let user: String
-        /// Nil: done.
+        /// The error; nil on success.
         public let refusal: CommandRefusal?
     }
 
     /// Credentials to remove.
     public var deletions: [RemoveUserScramCredentialRecord]
-    /// Credentials to add or replace, with the keys that the server keeps.
+    /// Credentials to add or replace, as the derived keys that the server stores.
     public var upsertions: [UserScramCredentialRecord]
 
     public init(
@@ -24,10 +23,10 @@ public struct AlterScramCredentials: ControllerCommand {
         self.upsertions = upsertions
     }
 
-    /// Kafka 3.5, which has the records.
+    /// The first metadata.version with SCRAM records (Kafka 3.5).
     static let firstVersion = MetadataVersion(11)
 
-    /// A user that the request names twice is refused.
+    /// Returns one outcome for each user. A user that appears twice in the request is refused.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[UserOutcome]> {

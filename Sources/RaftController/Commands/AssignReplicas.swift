@@ -2,9 +2,10 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A broker reports in which of its log directories replicas lie (KIP-858), each on its own.
+/// A broker's report of the log directory that holds each replica (KIP-858). Each assignment succeeds or
+/// fails independently.
 public struct AssignReplicas: ControllerCommand {
-    /// Where one replica of the broker lies.
+    /// The log directory of one of the broker's replicas.
     public struct Assignment: Hashable, Sendable {
         public var topicID: TopicID
         public var partition: Int32
@@ -32,7 +33,7 @@ public struct AssignReplicas: ControllerCommand {
         let partition: Int32
     }
 
-    /// The outcomes are in the order of the assignments; nil: done.
+    /// The outcomes are in the order of the assignments: nil for success, else the error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[CommandRefusal?]> {
@@ -99,11 +100,12 @@ public struct AssignReplicas: ControllerCommand {
         return transition.record()
     }
 
-    /// Whether the replica has its records in the new directory, as against a new log there.
+    /// Whether the replica has kept its records in the new directory, rather than starting an empty log
+    /// there.
     ///
-    /// A broker that has the partition in none of its directories says `unassigned`. Where the directory that
-    /// had it is gone for good, a log elsewhere may be a new one. The only replica is taken as it is: no
-    /// other has more.
+    /// A broker reports `unassigned` if none of its directories has the partition. If the old directory is
+    /// gone, a log in another one may be new. A partition's only replica always counts as complete, because
+    /// no other replica has more records.
     private func hasLog(
         _ assignment: Assignment, _ partition: PartitionImage, from old: DirectoryID, _ broker: BrokerImage
     ) -> Bool {

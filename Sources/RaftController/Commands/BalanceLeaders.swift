@@ -1,26 +1,26 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Gives leaderships back to the preferred replicas, finds leaders for partitions that lack one though a
-/// replica could lead, and ends reassignments that have only been waiting for a broker. For a timer:
+/// Moves leaderships back to preferred replicas, elects leaders for leaderless partitions where possible, and
+/// completes reassignments that only waited for a broker. Runs every
 /// `leader.imbalance.check.interval.seconds`.
 public struct BalanceLeaders: ControllerCommand {
-    /// What was changed.
+    /// The result of one round of balancing.
     public struct Outcome: Hashable, Sendable {
-        /// Partitions that were changed.
+        /// The number of partitions that were changed.
         public let count: Int
-        /// Whether more is left to be changed: then the command should be given again at once.
+        /// Whether more partitions need a change. If so, submit the command again immediately.
         public let hasMore: Bool
     }
 
-    /// The most partitions that one command changes, so that clients do not look for all their leaders at
-    /// once and other commands are decided in between; as in Kafka.
+    /// The maximum partitions that one command changes, as in Kafka. This keeps clients from losing all their
+    /// leaders at once, and lets other commands run in between.
     public static let maximumCount = 1000
 
-    /// `auto.leader.rebalance.enable`; without it only partitions without a leader are changed.
+    /// `auto.leader.rebalance.enable`: whether leaderships move back to preferred replicas.
     public var restoresPreferredLeaders: Bool
-    /// `leader.imbalance.per.broker.percentage`: a broker gets leaderships back when other brokers have more
-    /// than this share of those that are to be its own.
+    /// `leader.imbalance.per.broker.percentage`: a broker gets its leaderships back when other brokers lead
+    /// more than this percentage of the partitions for which it is the preferred leader.
     public var imbalancePercentage: Int
 
     public init(restoresPreferredLeaders: Bool = true, imbalancePercentage: Int = 10) {
@@ -55,7 +55,7 @@ public struct BalanceLeaders: ControllerCommand {
         return owed.contains(preferred) && partition.inSyncReplicas.contains(preferred)
     }
 
-    /// Active brokers that lead too few of the partitions whose preferred replica they have.
+    /// The active brokers that lead too few of the partitions for which they are the preferred leader.
     private func brokersOwedLeaderships(_ image: MetadataImage) -> Set<Int32> {
         var misplaced: [Int32: Int] = [:]
         for topic in image.topics.all {

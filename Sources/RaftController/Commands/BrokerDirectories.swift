@@ -2,15 +2,15 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// What a heartbeat says about the broker's log directories.
+/// The state of a broker's log directories, as reported in its heartbeat.
 struct BrokerDirectories {
-    /// Those that have failed.
+    /// The directories that have failed.
     let offline: [DirectoryID]
-    /// Those that take no new replicas; nil: not told.
+    /// The directories that take no new replicas; nil if the heartbeat does not report them.
     let cordoned: [DirectoryID]?
 
-    /// The records that make changes known: replicas in directories that have failed lead nothing, and are
-    /// not in sync where others are.
+    /// The records for newly failed or cordoned directories; empty if nothing changed. Replicas in failed
+    /// directories lose their leadership and leave the in-sync replicas.
     func records(
         of broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {
@@ -32,7 +32,7 @@ struct BrokerDirectories {
         return changes + [.brokerRegistrationChange(change)]
     }
 
-    /// Whether no directory is left that works, so that the broker can serve nothing.
+    /// Whether all of the broker's log directories have failed, so that it can serve no partition.
     func areAllGone(_ broker: BrokerImage) -> Bool {
         !broker.directories.isEmpty && broker.directories.allSatisfy(offline.contains)
     }

@@ -2,13 +2,13 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A broker's heartbeat: says what the broker wants, and is answered with what the controller made of it
-/// (KIP-631).
+/// A broker's heartbeat (KIP-631). It asks to be unfenced, fenced or shut down, and the outcome tells the
+/// broker its state.
 public struct BrokerHeartbeat: ControllerCommand {
-    /// The controller's answer.
+    /// The broker's state in the heartbeat response.
     public struct Outcome: Hashable, Sendable {
         public let isFenced: Bool
-        /// The broker leads nothing that another one can lead, so that it may stop.
+        /// Whether the broker may stop: it leads no partition that another broker could take over.
         public let mayShutDown: Bool
 
         public init(isFenced: Bool, mayShutDown: Bool) {
@@ -19,15 +19,15 @@ public struct BrokerHeartbeat: ControllerCommand {
 
     public var brokerID: Int32
     public var brokerEpoch: Int64
-    /// The offset up to which the broker has the metadata.
+    /// The offset up to which the broker has applied the metadata log.
     public var metadataOffset: Offset
     /// The broker wants to be fenced.
     public var wantsFence: Bool
     /// The broker wants to stop, and asks for its leaderships to be moved (controlled shutdown).
     public var wantsShutDown: Bool
-    /// Its log directories that have failed.
+    /// The broker's log directories that have failed.
     public var offlineDirectories: [DirectoryID] = []
-    /// Its log directories that take no new replicas (KIP-1066); nil: not told.
+    /// The broker's log directories that take no new replicas (KIP-1066); nil if not reported.
     public var cordonedDirectories: [DirectoryID]?
 
     public init(
@@ -45,7 +45,8 @@ public struct BrokerHeartbeat: ControllerCommand {
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Outcome> {
         let broker = try RegisteredBroker.find(brokerID, epoch: brokerEpoch, image)
-        // It leads nothing, and the metadata have it in sync with nothing that others are in sync with.
+        // A fenced broker may stop at once: it has already lost its leaderships and left the in-sync
+        // replicas.
         if wantsShutDown, broker.isFenced { return Decision(Outcome(isFenced: true, mayShutDown: true)) }
         let directories = BrokerDirectories(offline: offlineDirectories, cordoned: cordonedDirectories)
         if directories.areAllGone(broker) {
@@ -53,14 +54,14 @@ public struct BrokerHeartbeat: ControllerCommand {
         }
         let news = directories.records(of: broker, image, context)
         if !news.isEmpty {
-            // The next heartbeat repeats what else the broker wants.
+            // Handle only the directories now. The next heartbeat repeats the broker's other requests.
             return context.decision(Outcome(isFenced: broker.isFenced, mayShutDown: false), news)
         }
         if wantsShutDown { return shutDown(broker, image, context) }
         if wantsFence, !broker.isFenced {
             return try FenceBroker(brokerID: brokerID).decide(image, &context)
         }
-        // A broker without the metadata of its own registration does not know what it is to lead.
+        // Unfence only after the broker has applied its own registration, or it would not know what it leads.
         let isCaughtUp = metadataOffset.rawValue > brokerEpoch
         if !wantsFence, isCaughtUp, broker.isFenced, !broker.isInControlledShutdown {
             return unfence(broker, image, context)
@@ -68,7 +69,7 @@ public struct BrokerHeartbeat: ControllerCommand {
         return Decision(Outcome(isFenced: broker.isFenced, mayShutDown: false))
     }
 
-    /// The broker leads what has no leader and it can lead.
+    /// Unfences a broker, and makes it the leader of the leaderless partitions that it is able to lead.
     private func unfence(
         _ broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> Decision<Outcome> {
@@ -83,14 +84,14 @@ public struct BrokerHeartbeat: ControllerCommand {
             Outcome(isFenced: false, mayShutDown: false), changes, last: .brokerRegistrationChange(record))
     }
 
-    /// Other brokers take over what they can. The rest this one leads until its process ends, as a partition
-    /// without a leader would help no client.
+    /// Controlled shutdown: moves the broker's leaderships to other brokers where possible. It keeps the rest
+    /// until it exits, because a partition without a leader would help no client.
     private func shutDown(
         _ broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> Decision<Outcome> {
         let changes = PartitionChanges.removing(broker.id, image, context.policy, keepsLeader: true)
-        // A broker that only follows may stop with this answer. New leaders have to learn first that they
-        // lead: the next heartbeat is answered with the permission.
+        // A broker that hands over no leadership may stop now. Otherwise it may stop with the next heartbeat,
+        // which gives the new leaders time to learn of the change.
         let handsOver = changes.contains { record in
             guard case .partitionChange(let change) = record else { return false }
             return image.topics[change.topicID, change.partitionID]?.leader == broker.id

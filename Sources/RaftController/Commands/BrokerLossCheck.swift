@@ -1,8 +1,8 @@
 public import ClusterMetadata
 
-/// Finds out whether a broker whose connections were closed has ended, so that it is fenced at once and not
-/// when its session times out. A value without clock or network: the node that is controller carries out the
-/// steps, and leaves everything unclear to the heartbeats.
+/// Detects that the process of a broker whose connection closed has ended, so that it is fenced immediately
+/// and not after its session time-out. This is a state machine without clock or network: the active
+/// controller executes its steps. Unclear cases are left to the session time-out.
 ///
 /// | answer of the broker's listener | meaning | next step |
 /// | --- | --- | --- |
@@ -11,23 +11,23 @@ public import ClusterMetadata
 /// | `answered` | the process is running, or its successor | none |
 /// | `silent` | the process is paused, or the network has failed | none |
 public struct BrokerLossCheck {
-    /// What the node has to do.
+    /// The next action that the controller's node must execute.
     public enum Step: Hashable, Sendable {
-        /// Connect to the broker's listener, at the address that this node has reached before, and ask for
-        /// ApiVersions; then call `probeEnded`.
+        /// After the delay, send ApiVersions to the broker, at an address that this node has reached before.
+        /// Then call `probeEnded`.
         case probe(brokerID: Int32, brokerEpoch: Int64, afterMilliseconds: Int64)
-        /// Submit the command.
+        /// Submit `FenceBroker` for this broker and epoch.
         case fence(brokerID: Int32, brokerEpoch: Int64)
     }
 
-    /// What came of a probe.
+    /// The result of probing a broker.
     public enum Answer: Hashable, Sendable, CaseIterable {
         /// The connection was refused (ECONNREFUSED).
         case refused
-        /// The connection was closed before it brought an answer.
+        /// The connection was closed before a response arrived.
         case closed
         case answered
-        /// Neither an answer nor a refusal in time, or no address is known.
+        /// The probe timed out, or the broker's address is unknown.
         case silent
     }
 
@@ -36,17 +36,18 @@ public struct BrokerLossCheck {
         var count = 1
     }
 
-    /// By node ID; bounded by the registered brokers.
+    /// The probes in progress, by node ID: at most one for each registered broker.
     private var probes: [Int32: Probe] = [:]
 
-    /// A process that was killed closes its sockets one after the other, within a few milliseconds. With
-    /// these pauses it is asked for 70 ms.
+    /// The maximum probes per closed connection. A killed process closes its sockets one by one within a few
+    /// milliseconds; with pauses that double from 10 ms, the probes span 70 ms.
     static let maximumProbeCount = 4
     static let firstPauseMilliseconds: Int64 = 10
 
     public init() {}
 
-    /// A connection with a broker was closed by the other side, or reset.
+    /// Reports that a broker closed or reset a connection. Returns the first probe, unless the broker is
+    /// fenced or already being probed.
     public mutating func connectionClosed(by brokerID: Int32, _ image: MetadataImage) -> Step? {
         guard let broker = image.brokers[brokerID], !broker.isFenced,
             probes[brokerID]?.brokerEpoch != broker.epoch
@@ -55,10 +56,10 @@ public struct BrokerLossCheck {
         return .probe(brokerID: brokerID, brokerEpoch: broker.epoch, afterMilliseconds: 0)
     }
 
-    /// The broker has sent a heartbeat: it is running.
+    /// Ends the probing of a broker, because its heartbeat shows that it is running.
     public mutating func heard(from brokerID: Int32) { probes[brokerID] = nil }
 
-    /// A probe has come to its end.
+    /// Reports the result of a probe. Returns the next step, or nil if there is nothing more to do.
     public mutating func probeEnded(_ brokerID: Int32, brokerEpoch: Int64, _ answer: Answer) -> Step? {
         guard var probe = probes[brokerID], probe.brokerEpoch == brokerEpoch else { return nil }
         switch answer {

@@ -2,17 +2,18 @@ internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 
-/// Keeps one value of `min.insync.replicas` for all brokers in the metadata while eligible leader replicas
-/// are tracked (KIP-966).
+/// Keeps a single cluster-wide `min.insync.replicas` in the metadata while eligible leader replicas are
+/// tracked (KIP-966).
 ///
-/// The controller takes a replica for complete if it left the in-sync replicas when too few remained to
-/// commit records. That is wrong if the leader's configuration file has a lower minimum than the
-/// controller's, so the files must not count.
+/// The controller assumes that a replica has all committed records if it left the in-sync replicas when too
+/// few remained to commit more. That would be wrong if the leader's configuration file had a lower minimum
+/// than the controller's, so the value in the metadata must override the files.
 enum ClusterMinimum {
     private static let name = ReplicationRules.minimumSetting
 
-    /// What has to follow changes of features: the value of this node's file unless there is one for all
-    /// brokers, and the removal of the values of single brokers. Nothing where that is done already.
+    /// The records to append after the feature changes `features`: they remove per-broker values of
+    /// `min.insync.replicas`, and set the cluster-wide value to this node's if it is missing. Empty if
+    /// neither is needed, or eligible leaders are not tracked.
     static func records(
         following features: [MetadataRecord], _ image: MetadataImage, _ policy: CommandPolicy
     ) -> [MetadataRecord] {
@@ -24,7 +25,8 @@ enum ClusterMinimum {
         if after.configurations[.allBrokers][name] == nil {
             settings.append(record(broker: "", String(policy.minimumInSyncReplicas)))
         }
-        // The settings come last: if a crash leaves only the first records, the next controller repeats all.
+        // Settings after partition changes: if a crash leaves only a prefix of the records, the settings are
+        // still missing, so the next controller repeats the whole step.
         return PartitionChanges.following(settings, after, policy) + settings
     }
 
@@ -35,8 +37,8 @@ enum ClusterMinimum {
                 value: value))
     }
 
-    /// Applies the rule to new settings of a resource. Deleting the value for all brokers sets it back to
-    /// that of this node's file.
+    /// Checks new broker settings while eligible leaders are tracked: refuses a per-broker
+    /// `min.insync.replicas`, and resets a deleted cluster-wide value to this node's configured one.
     static func enforce(
         in settings: inout [String: String], of resource: ConfigurationResource, _ image: MetadataImage,
         _ policy: CommandPolicy

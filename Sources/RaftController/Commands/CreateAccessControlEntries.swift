@@ -3,9 +3,9 @@ public import KafkaProtocol
 internal import RecordFormat
 internal import Security
 
-/// Creates access control entries, each on its own. One that exists already is no error, as in Kafka.
+/// Creates access control entries, each independently. An entry that already exists is no error, as in Kafka.
 public struct CreateAccessControlEntries: ControllerCommand {
-    /// Their IDs do not count.
+    /// The entries to create. Their IDs are ignored: the controller assigns new ones.
     public var entries: [AccessControlEntryRecord]
 
     public init(_ entries: [AccessControlEntryRecord]) { self.entries = entries }

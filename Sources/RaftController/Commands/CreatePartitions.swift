@@ -1,12 +1,12 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Adds partitions to topics, each on its own.
+/// Adds partitions to topics. Each topic succeeds or fails independently.
 public struct CreatePartitions: MutatingCommand {
-    /// How far a topic is to grow.
+    /// The request to add partitions to one topic.
     public struct Growth: Hashable, Sendable {
         public var name: String
-        /// How many partitions the topic is to have.
+        /// The new total number of partitions.
         public var partitionCount: Int32
         /// The replicas of each new partition, in order; nil: the controller chooses.
         public var assignments: [[Int32]]?
@@ -18,17 +18,17 @@ public struct CreatePartitions: MutatingCommand {
         }
     }
 
-    /// What became of one topic.
+    /// The outcome for one topic.
     public struct TopicOutcome: Sendable {
         public let name: String
-        /// Nil: done.
+        /// The error; nil on success.
         public let refusal: CommandRefusal?
-        /// How many partitions the topic gets.
+        /// The number of partitions added.
         public let addedCount: Int
     }
 
     public var topics: [Growth]
-    /// Nothing is made.
+    /// If true, the request is only validated and nothing is created.
     public var validateOnly: Bool
     public var allowance: MutationAllowance?
 
@@ -37,7 +37,7 @@ public struct CreatePartitions: MutatingCommand {
         self.validateOnly = validateOnly
     }
 
-    /// The outcomes are in the order of the topics; one that is named twice has one outcome.
+    /// The outcomes are in the order of the topics. A topic that is listed twice gets one error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[TopicOutcome]> {
@@ -90,7 +90,7 @@ public struct CreatePartitions: MutatingCommand {
         }
         let added = growth.partitionCount - present
         try context.checkCount(recordCount + Int(added))
-        // All records before these are partitions too.
+        // Each earlier record of this command adds one partition, so `recordCount` counts towards the limit.
         try context.policy.partitionLimit?.check(
             Int(added), besides: image.topics.partitionCount + recordCount)
         let factor = topic.partitions.first?.replicas.count ?? 1

@@ -3,18 +3,18 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// Creates topics, each on its own: one may be refused while others are created.
+/// Creates topics. Each topic succeeds or fails independently.
 public struct CreateTopics: MutatingCommand {
     /// A topic to be created.
     public struct NewTopic: Hashable, Sendable {
         public var name: String
-        /// Nil: as many as the cluster's default, or as `assignments` has.
+        /// The number of partitions; nil to use `assignments` or the cluster's default.
         public var partitionCount: Int32?
-        /// Nil: the cluster's default, or what `assignments` has.
+        /// The replication factor; nil to use `assignments` or the cluster's default.
         public var replicationFactor: Int16?
         /// The replicas of each partition, the preferred leader first; empty: the controller chooses.
         public var assignments: [Int32: [Int32]]
-        /// Settings; those with nil are refused.
+        /// The topic's settings. A nil value is an error.
         public var configuration: [String: String?]
 
         public init(
@@ -29,7 +29,7 @@ public struct CreateTopics: MutatingCommand {
         }
     }
 
-    /// A topic that was created, or would have been.
+    /// A topic that was created, or would have been without `validateOnly`.
     public struct CreatedTopic: Hashable, Sendable {
         public let id: TopicID
         public let partitionCount: Int32
@@ -67,7 +67,7 @@ public struct CreateTopics: MutatingCommand {
         self.validateOnly = validateOnly
     }
 
-    /// The outcomes are in the order of the topics; one that is named twice has one outcome.
+    /// The outcomes are in the order of the topics. A topic that is listed twice gets one error.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[TopicOutcome]> {
@@ -104,7 +104,7 @@ public struct CreateTopics: MutatingCommand {
         outcome.compactMap { if case .failure(let refusal) = $0.result { refusal } else { nil } }
     }
 
-    /// The topics before this one of the same command.
+    /// The records, names and partition count of the topics that this command has accepted so far.
     private struct Draft {
         let image: MetadataImage
         var allowance: MutationAllowance?
@@ -112,7 +112,7 @@ public struct CreateTopics: MutatingCommand {
         var plainNames: NameDictionary<String> = [:]
         var partitionCount = 0
 
-        /// An existing or new topic that metrics could not tell from `name`.
+        /// An existing or new topic whose name collides with `name` in metrics, where '.' equals '_'.
         func lookalike(of name: String) -> String? {
             image.topics.lookalike(of: name) ?? plainNames[TopicsImage.plain(name)]
         }
@@ -182,7 +182,7 @@ public struct CreateTopics: MutatingCommand {
         return settings
     }
 
-    /// The replicas of each partition.
+    /// The replicas of each partition: the request's manual assignment after validation, or a new placement.
     private func assignments(
         _ topic: NewTopic, _ image: MetadataImage, _ placer: inout ReplicaPlacer,
         _ context: DecisionContext
@@ -206,7 +206,7 @@ public struct CreateTopics: MutatingCommand {
             throw CommandRefusal(
                 .invalidPartitions, "a topic of \(count) partitions is not possible; ask for 1 or more")
         }
-        // Before anything is made for them.
+        // Check the count before placing replicas, so that a huge count allocates nothing.
         try context.checkCount(Int(count))
         let usual =
             context.policy.copiesPartitions(in: image)
@@ -223,7 +223,7 @@ public struct CreateTopics: MutatingCommand {
     }
 }
 
-/// Partitions of new topics, and those that are added to existing ones.
+/// Builds and validates new partitions, for `CreateTopics` and `CreatePartitions`.
 enum NewPartition {
     /// The record of a new partition: all active replicas are in sync, since all are empty.
     static func record(
@@ -239,7 +239,7 @@ enum NewPartition {
                 ? replicas.map { image.brokers[$0]?.defaultDirectory ?? .unassigned } : [])
     }
 
-    /// Refuses several replicas where brokers do not copy partitions.
+    /// Refuses a replication factor above 1 if the cluster does not support replication.
     static func checkCopies(
         _ factor: Int, _ image: MetadataImage, _ policy: CommandPolicy
     ) throws(CommandRefusal) {
@@ -268,11 +268,11 @@ enum NewPartition {
         try checkCopies(Int(factor), image, policy)
     }
 
-    /// Checks an assignment of replicas by hand.
+    /// Validates a manual replica assignment, and returns the replicas in partition order.
     ///
     /// - Parameters:
     ///   - first: the number that the first partition must have.
-    ///   - factor: how many replicas each must have; nil: as many as the first one has.
+    ///   - factor: the required number of replicas; nil requires the same number as the first partition has.
     static func checked(
         _ assignments: [Int32: [Int32]], from first: Int32, factor: Int?, _ image: MetadataImage
     ) throws(CommandRefusal) -> [[Int32]] {

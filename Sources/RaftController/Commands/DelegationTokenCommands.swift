@@ -15,7 +15,7 @@ public struct DelegationTokenOptions: Hashable, Sendable {
         self.renewalMilliseconds = renewalMilliseconds
     }
 
-    /// Kafka 3.6, which has the records.
+    /// The first metadata.version with delegation token records (Kafka 3.6).
     static let firstVersion = MetadataVersion(14)
 
     static func check(_ image: MetadataImage) throws(CommandRefusal) {
@@ -27,7 +27,7 @@ public struct DelegationTokenOptions: Hashable, Sendable {
 }
 
 extension DelegationTokenRecord {
-    /// Whether it can still be used to log in.
+    /// Whether the token has not expired at `now`, in milliseconds since the Unix epoch.
     public func isValid(at now: Int64) -> Bool { maxTimestamp >= now && expirationTimestamp >= now }
 
     fileprivate func mayBeRenewed(by user: Principal) -> Bool {
@@ -41,16 +41,16 @@ extension DelegationTokenRecord {
     }
 }
 
-/// Creates a token with which programs log in as its owner (KIP-48).
+/// Creates a delegation token, with which clients authenticate as the token's owner (KIP-48).
 public struct CreateDelegationToken: ControllerCommand {
     public var owner: Principal
-    /// The principal that earlier releases gave the owner's certificate; nil unless that differs.
+    /// The owner's principal as earlier releases derived it from the certificate; nil if it is the same.
     public var formerOwner: Principal?
-    /// The user that creates it, perhaps for another one (KIP-373).
+    /// The user that requests the token, which may differ from its owner (KIP-373).
     public var requester: Principal
-    /// Other users that may renew and expire it.
+    /// Users besides the owner that may renew and expire the token.
     public var renewers: [Principal]
-    /// How long it may last at most; 0 or less: as long as the terms allow.
+    /// The token's maximum lifetime, capped by `terms`; 0 or less selects the maximum of `terms`.
     public var milliseconds: Int64
     public var terms: DelegationTokenOptions
 
@@ -65,7 +65,7 @@ public struct CreateDelegationToken: ControllerCommand {
         self.terms = terms
     }
 
-    /// Of a cluster. All nodes keep them in memory.
+    /// The maximum number of tokens in a cluster, because every node keeps all of them in memory.
     static let maximumCount = 100_000
 
     public func decide(
@@ -81,7 +81,7 @@ public struct CreateDelegationToken: ControllerCommand {
         let limit = terms.maximumMilliseconds
         let end = now.addingSaturated(milliseconds > 0 ? min(milliseconds, limit) : limit)
         var id = "\(context.newID())"
-        // A dash in front looks like an option on command lines.
+        // An ID with a leading dash would look like an option on a command line.
         while id.hasPrefix("-") || image.credentials.delegationToken(id) != nil { id = "\(context.newID())" }
         var token = DelegationTokenRecord(
             owner: owner.description, requester: requester.description,
@@ -92,19 +92,21 @@ public struct CreateDelegationToken: ControllerCommand {
     }
 }
 
-/// Changes when a delegation token ends. The outcome is its new end, in milliseconds since the Unix epoch.
+/// Renews or expires a delegation token. The outcome is its new expiry time, in milliseconds since the Unix
+/// epoch.
 public struct MoveDelegationTokenEnd: ControllerCommand {
-    /// What the user wants.
+    /// How the token's expiry time changes.
     public enum Change: Hashable, Sendable {
-        /// Lets it last so much longer from now on; 0 or less: as long as the terms say.
+        /// Renews the token for `milliseconds` from now, at most for the configured renewal period. 0 or less
+        /// selects that period.
         case renew(milliseconds: Int64, DelegationTokenOptions)
-        /// Has it end so much later than now; less than 0: removes it.
+        /// Makes the token expire `milliseconds` from now. A negative value removes it immediately.
         case expire(milliseconds: Int64)
     }
 
     public var tokenID: String
     public var user: Principal
-    /// The principal that earlier releases gave the user's certificate; nil unless that differs.
+    /// The user's principal as earlier releases derived it from the certificate; nil if it is the same.
     public var formerUser: Principal?
     public var change: Change
 

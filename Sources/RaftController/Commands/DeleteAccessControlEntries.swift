@@ -4,7 +4,7 @@ internal import RecordFormat
 
 /// Deletes the access control entries that filters select.
 public struct DeleteAccessControlEntries: ControllerCommand {
-    /// The entries that a filter has selected, and that are deleted.
+    /// The outcome of one filter: the entries that it deleted, or an error.
     public typealias FilterOutcome = Result<[AccessControlEntryRecord], CommandRefusal>
 
     public var filters: [AccessControlFilter]
@@ -20,7 +20,7 @@ public struct DeleteAccessControlEntries: ControllerCommand {
         var removed: Set<UniqueID> = []
         var records: [MetadataRecord] = []
         var outcomes: [FilterOutcome] = []
-        // Each filter looks at every entry: a request with the same one a thousand times must not do so.
+        // Cache the outcomes: each filter scans all entries, and a request may repeat one many times.
         var known: [AccessControlFilter: FilterOutcome] = [:]
         for filter in filters {
             if let outcome = known[filter] {

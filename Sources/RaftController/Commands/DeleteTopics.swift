@@ -2,7 +2,7 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A topic as a request names it.
+/// A topic in a request, identified by name or by ID.
 public enum TopicReference: Hashable, Sendable {
     case name(String)
     case id(TopicID)
@@ -17,16 +17,16 @@ public enum TopicReference: Hashable, Sendable {
     }
 }
 
-/// Deletes topics, each on its own.
+/// Deletes topics. Each topic succeeds or fails independently.
 public struct DeleteTopics: MutatingCommand {
-    /// A topic that was there.
+    /// A topic that was deleted.
     public struct DeletedTopic: Hashable, Sendable {
         public let name: String
         public let id: TopicID
         public let partitionCount: Int
     }
 
-    /// What became of one topic.
+    /// The outcome for one topic.
     public struct TopicOutcome: Sendable {
         public let topic: TopicReference
         public let result: Result<DeletedTopic, CommandRefusal>

@@ -2,25 +2,26 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// Which replica is to lead; raw values are the protocol's (KIP-460).
+/// The kind of a requested leader election. Raw values are those of the protocol (KIP-460).
 public enum ElectionType: Int8, Hashable, Sendable, CaseIterable {
-    /// The first replica, if it is in sync.
+    /// Elects the preferred (first) replica, if it is in sync.
     case preferred = 0
-    /// Any active replica, if none that is in sync is: records that only others have are lost.
+    /// Elects any active replica if no in-sync replica is active. Committed records may be lost.
     case unclean = 1
 }
 
-/// Elects other leaders for partitions, each on its own.
+/// Elects new partition leaders on request. Each partition succeeds or fails independently.
 public struct ElectLeaders: ControllerCommand {
     /// The outcome for one partition.
     public struct PartitionOutcome: Sendable {
         public let partition: TopicPartition
-        /// Nil: another replica leads.
+        /// The error; nil if a new leader was elected.
         public let refusal: CommandRefusal?
     }
 
     public var type: ElectionType
-    /// Nil: all; then those that need no election are left out of the outcome.
+    /// The partitions to elect leaders for. Nil means all, and omits outcomes for those that need no
+    /// election.
     public var partitions: [TopicPartition]?
 
     public init(_ type: ElectionType, _ partitions: [TopicPartition]?) {
@@ -28,7 +29,7 @@ public struct ElectLeaders: ControllerCommand {
         self.partitions = partitions
     }
 
-    /// The outcomes are in the order of the partitions, those of all by topic and number.
+    /// The outcomes are in the order of `partitions`, or sorted by topic and partition if that is nil.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<[PartitionOutcome]> {
@@ -92,7 +93,7 @@ public struct ElectLeaders: ControllerCommand {
                 .eligibleLeadersNotAvailable, "none of its replicas, \(partition.replicas), is active")
     }
 
-    /// The last resort: a replica that has lost its log, on an active broker.
+    /// The last resort of an unclean election: elects a replica on an active broker although its log is lost.
     private func emptyLeader(
         _ transition: inout PartitionTransition, _ image: MetadataImage
     ) -> PartitionChangeRecord? {
@@ -108,7 +109,7 @@ public struct ElectLeaders: ControllerCommand {
 }
 
 extension MetadataImage {
-    /// The partition that a request names.
+    /// Looks up a partition and its topic ID. Throws UNKNOWN_TOPIC_OR_PARTITION if it does not exist.
     func find(_ place: TopicPartition) throws(CommandRefusal) -> (TopicID, PartitionImage) {
         guard let topic = topics[place.topic] else {
             throw CommandRefusal(

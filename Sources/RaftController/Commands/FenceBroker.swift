@@ -1,11 +1,11 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Fences a broker that is not heard of any more: it leads nothing, and is in sync with nothing that another
-/// replica is in sync with.
+/// Fences a broker whose heartbeats have stopped. It loses its leaderships, and leaves the in-sync replicas
+/// of all partitions that have other in-sync replicas.
 public struct FenceBroker: ControllerCommand {
     public var brokerID: Int32
-    /// Only this registration of the broker is fenced; nil: any.
+    /// The broker is fenced only if it is still registered with this epoch; nil matches any epoch.
     public var brokerEpoch: Int64?
 
     public init(brokerID: Int32, brokerEpoch: Int64? = nil) {
@@ -27,7 +27,7 @@ public struct FenceBroker: ControllerCommand {
     }
 }
 
-/// Forgets a broker that will not come back (KIP-185).
+/// Removes the registration of a broker that has been shut down permanently (KIP-631).
 public struct UnregisterBroker: ControllerCommand {
     public var brokerID: Int32
 
@@ -48,7 +48,7 @@ public struct UnregisterBroker: ControllerCommand {
         } _: { transition in
             transition.inSyncReplicas.removeAll { $0 == id }
             transition.departing = id
-            // The last replica with all records is kept in mind: the broker may come back after all.
+            // If this is the only replica with all committed records, it stays eligible in case it returns.
             let partition = transition.partition
             let complete = partition.inSyncReplicas + partition.eligibleLeaders
             if complete != [id] { transition.loss = .lastRecords(id) }

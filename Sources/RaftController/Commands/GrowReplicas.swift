@@ -1,15 +1,14 @@
 public import ClusterMetadata
 internal import RecordFormat
 
-/// Adds replicas to topics that have fewer than they should have, because the cluster had too few brokers
-/// when they were created.
+/// Adds replicas to topics that have too few because the cluster had too few brokers when they were created.
 ///
 /// | topic | grows | up to |
 /// | --- | --- | --- |
 /// | internal | whenever it has too few replicas | its own setting |
 /// | other | when a broker joins, if all brokers had a replica of it before | `default.replication.factor` |
 ///
-/// A topic that was created with fewer replicas than there were brokers keeps their number: it was asked for.
+/// A topic that was created with fewer replicas than brokers does not grow, because that was intended.
 public struct GrowReplicas: ControllerCommand {
     /// The replication factors of internal topics, by name.
     public var internalFactors: [String: Int]
@@ -46,7 +45,7 @@ public struct GrowReplicas: ControllerCommand {
             moves.outcome.count { $0.refusal == nil }, records: moves.records, isAtomic: moves.isAtomic)
     }
 
-    /// The number of brokers with replicas before one has joined; nil if none has.
+    /// The number of brokers that hold replicas, if `joined` is a new broker without any; else nil.
     private func brokersBeforeJoin(_ image: MetadataImage) -> Int? {
         guard let joined, image.topics.replicaCounts[joined] == nil else { return nil }
         return image.topics.replicaCounts.count

@@ -1,15 +1,15 @@
 internal import KafkaProtocol
 
-/// How many partitions a client may have made or deleted at the moment (KIP-599): what is left in its bucket.
-/// A change is let through while the bucket is not overdrawn, and may overdraw it: one that is larger than
-/// the bucket would never come through otherwise.
+/// The tokens left in a client's quota for creating and deleting partitions (KIP-599). A change is allowed
+/// while the balance is not negative, and may overdraw it. Otherwise a change larger than the bucket could
+/// never pass.
 public struct MutationAllowance: Hashable, Sendable {
-    /// Partitions; below zero nothing is let through.
+    /// The balance, in partitions. While it is negative, all changes are refused.
     public private(set) var tokens: Double
 
     public init(tokens: Double) { self.tokens = tokens }
 
-    /// Takes the partitions of one topic.
+    /// Charges the partitions of one topic to the quota. Throws if the quota is already overdrawn.
     mutating func take(_ partitionCount: Int) throws(CommandRefusal) {
         guard tokens >= 0 else {
             throw CommandRefusal(
@@ -21,14 +21,14 @@ public struct MutationAllowance: Hashable, Sendable {
     }
 }
 
-/// A command that makes or deletes partitions, which clients may have a quota for.
+/// A command that creates or deletes partitions, and so counts against `controller_mutation_rate`.
 public protocol MutatingCommand: ControllerCommand {
-    /// What is left of the quota; nil: nothing is refused for it.
+    /// The client's remaining quota; nil if it is not enforced.
     var allowance: MutationAllowance? { get set }
 
-    /// How many partitions are made or deleted with `outcome`.
+    /// How many partitions the command created or deleted, according to `outcome`.
     func mutationCount(_ outcome: Outcome) -> Int
 
-    /// The refusals of single topics in `outcome`.
+    /// The errors of the topics that failed in `outcome`.
     func refusals(in outcome: Outcome) -> [CommandRefusal]
 }

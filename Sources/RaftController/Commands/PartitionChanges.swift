@@ -3,14 +3,14 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Changes of all partitions that a broker or a setting has to do with.
+/// Computes the partition change records that follow from a change of a broker or a setting.
 enum PartitionChanges {
-    /// The records of all partitions that change, in a fixed order. Takes time in proportion to the number of
-    /// partitions.
+    /// Applies `change` to each partition for which `applies` is true, and returns the resulting records in a
+    /// deterministic order. Takes time linear in the number of partitions.
     ///
     /// - Parameters:
-    ///   - topics: nil: all.
-    ///   - change: says what happens to a partition; called for those that `applies` holds for.
+    ///   - topics: the topics to scan; nil for all.
+    ///   - change: describes the event by setting properties of the partition's transition.
     static func find(
         _ image: MetadataImage, _ policy: CommandPolicy, in topics: [TopicImage]? = nil,
         where applies: (PartitionImage) -> Bool, _ change: (inout PartitionTransition) -> Void
@@ -30,11 +30,11 @@ enum PartitionChanges {
         return records
     }
 
-    /// What a broker takes with it that goes: its leaderships, and its places among the in-sync replicas.
+    /// The records that remove a broker from its leaderships and from the in-sync replicas.
     ///
     /// - Parameters:
-    ///   - keepsLeader: partitions that no other broker can lead stay as they are.
-    ///   - isGone: whether its replica of a partition goes; by default all do.
+    ///   - keepsLeader: leaves partitions unchanged that no other broker can lead.
+    ///   - isGone: selects the affected partitions; by default all.
     static func removing(
         _ brokerID: Int32, _ image: MetadataImage, _ policy: CommandPolicy, keepsLeader: Bool = false,
         where isGone: (PartitionImage) -> Bool = { _ in true }
@@ -48,8 +48,8 @@ enum PartitionChanges {
         }
     }
 
-    /// What changed settings bring about at once: another `min.insync.replicas` ends what is known about
-    /// eligible leaders, and `unclean.leader.election.enable` brings partitions without a leader online.
+    /// The partition changes that new settings cause: a new `min.insync.replicas` clears the eligible
+    /// leaders, and `unclean.leader.election.enable` elects leaders for leaderless partitions.
     static func following(
         _ settings: [MetadataRecord], _ image: MetadataImage, _ policy: CommandPolicy
     ) -> [MetadataRecord] {
@@ -59,7 +59,8 @@ enum PartitionChanges {
         return find(image.applying(settings), policy, in: affected.sorted().compactMap { image.topics[$0] }) {
             $0.leader == PartitionImage.noLeader || !$0.eligibleLeaders.isEmpty
         } _: { transition in
-            // Without a leader nothing is committed, and only the eligible replicas can end the outage.
+            // A leaderless partition keeps its eligible leaders: it commits nothing, and needs them to
+            // recover.
             transition.forgetsEligibleLeaders =
                 transition.partition.leader != PartitionImage.noLeader
                 && withNewMinimum.contains(transition.topicID)
@@ -81,7 +82,7 @@ enum PartitionChanges {
 }
 
 extension MetadataImage {
-    /// The image after records that the controller has decided.
+    /// Returns a copy of the image with `records` applied. Traps if they do not fit the image.
     func applying(_ records: [MetadataRecord]) -> MetadataImage {
         var after = self
         for record in records {

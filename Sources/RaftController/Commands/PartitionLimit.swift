@@ -1,12 +1,12 @@
 internal import KafkaProtocol
 
-/// How many partitions a node can hold, each of which keeps its log's active file open and two indexes
-/// mapped. More are refused when they are asked for: once the process has no descriptor or mapping left,
-/// partitions that were taken would be offline.
+/// The maximum number of partitions on a node. Each keeps one segment file open and two indexes mapped.
+/// Requests for more are refused up front, because existing partitions would go offline once the process runs
+/// out of file descriptors or memory mappings.
 public struct PartitionLimit: Hashable, Sendable {
     /// The process's limit of open files.
     public let openFileLimit: Int
-    /// That of its mappings; nil: unknown.
+    /// The process's limit of memory mappings (vm.max_map_count); nil if unknown.
     public let mappingLimit: Int?
 
     public init(openFileLimit: Int, mappingLimit: Int? = nil) {
@@ -14,14 +14,14 @@ public struct PartitionLimit: Hashable, Sendable {
         self.mappingLimit = mappingLimit
     }
 
-    /// A quarter is kept for connections, older segments that are read, files that are written anew, and the
-    /// process's own memory.
+    /// The maximum number of partitions. A quarter of each limit is reserved for connections, reads of older
+    /// segments, files being rewritten and the process's own memory.
     public var count: Int { min(countByFiles, countByMappings) }
 
     private var countByFiles: Int { openFileLimit - openFileLimit / 4 }
     private var countByMappings: Int { mappingLimit.map { ($0 - $0 / 4) / 2 } ?? .max }
 
-    /// Refuses `added` partitions beside `present` ones.
+    /// Throws if `present` plus `added` partitions exceed the limit.
     func check(_ added: Int, besides present: Int) throws(CommandRefusal) {
         guard present + added > count else { return }
         let (reason, remedy) =

@@ -2,38 +2,39 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Decides what becomes of a partition when brokers, replicas or settings change. Replicas, in-sync replicas
+/// Computes a partition's next state when brokers, replicas or settings change. Replicas, in-sync replicas
 /// (ISR), eligible leaders (ELR, KIP-966) and the leader depend on each other, so they are decided together.
 ///
-/// | in-sync replicas then | eligible leaders then | leader |
+/// | new ISR | new ELR | new leader |
 /// | --- | --- | --- |
-/// | `min.insync.replicas` or more | none | the present one, or the first in sync, if active |
-/// | fewer | those that have left since there were enough | the same |
-/// | none | the same | the first of them that is active and has not crashed; it alone is in sync |
-/// | none | the same, and the active ones have crashed | the one with the longest log (`LogComparison`) |
-/// | none, and none is eligible | none | the last leader once it is active: it may lack records |
+/// | `min.insync.replicas` or more | empty | the current one, else the first in the ISR; must be active |
+/// | fewer | replicas that left the ISR since it was large enough | as above |
+/// | empty | as above | the first active replica in the ELR that has not crashed; it becomes the ISR |
+/// | empty | as above, and all active ones have crashed | the one with the longest log (`LogComparison`) |
+/// | empty | empty | the last leader once it is active; it may lack records |
 ///
-/// Where eligible leaders are not tracked, the last replica in sync stays in sync though it is not active.
-/// In each case another active replica leads if none above can and `election` is `unclean`; it may lack
-/// records too.
+/// If eligible leaders are not tracked, the last in-sync replica stays in the ISR even when it is not active.
+/// If no row yields a leader and `election` is `unclean`, any active replica is elected; it may lack records
+/// too.
 struct PartitionTransition {
     enum Election {
-        /// The present leader stays if it can.
+        /// Keeps the current leader if it can still lead.
         case online
-        /// The first replica leads if it can.
+        /// Elects the preferred (first) replica if it can lead.
         case preferred
-        /// As `online`; any active replica leads if no other can.
+        /// Like `online`, but falls back to any active replica, even one that lacks committed records.
         case unclean
     }
 
-    /// What a replica may have lost.
+    /// How much of its log a replica may have lost. The associated value is the replica's node ID.
     enum Loss: Equatable {
-        /// Its last records: the broker did not stop cleanly. Only matters where eligible leaders are
+        /// The last records of the log, after an unclean shutdown. Matters only if eligible leaders are
         /// tracked.
         case lastRecords(Int32)
-        /// The records that it had not synced. Only matters where those are acknowledged too.
+        /// Only records that were not synced. Matters only if records are acknowledged before they are
+        /// synced.
         case unsyncedRecords(Int32)
-        /// Its log: the replica begins anew.
+        /// The whole log: the replica starts empty.
         case log(Int32)
     }
 
@@ -44,27 +45,28 @@ struct PartitionTransition {
     private let image: MetadataImage
 
     var reassignment: Reassignment
-    /// Those to be; replicas that the partition no longer has are left out.
+    /// The proposed in-sync replicas. Nodes that are no longer replicas of the partition are ignored.
     var inSyncReplicas: [Int32]
     var election: Election
     var recoveryState: LeaderRecoveryState
-    /// A broker that may lead from now on, though the image does not say so yet.
+    /// A broker to treat as active, although the image does not show it as active yet.
     var arriving: Int32?
-    /// A broker that may not lead from now on, though the image says so.
+    /// A broker to treat as inactive, although the image still shows it as active.
     var departing: Int32?
     var loss: Loss?
-    /// What a crashed replica has just said of its log.
+    /// The log end that a crashed replica has just reported.
     var reported: (replica: Int32, report: LogEndReport)?
-    /// Where the replica of a broker lies from now on.
+    /// The new log directory of one replica.
     var newDirectory: (replica: Int32, directory: DirectoryID)?
-    /// The leader stays in sync and leads if no other replica can, though its broker is about to stop.
+    /// Whether a leader in controlled shutdown stays leader and in sync if no other replica can take over.
     var keepsLeader = false
-    /// A leader that stays leads in a new epoch.
+    /// Whether the leader epoch is increased even if the leader stays the same.
     var startsEpoch = false
-    /// Replicas that are not in sync are no longer known to have all committed records.
+    /// Whether to clear the eligible leaders, because they may no longer have all committed records.
     var forgetsEligibleLeaders = false
 
-    /// Nothing is changed but what is overdue.
+    /// Starts from the partition's current state. With no property set, `record` makes only changes that are
+    /// already due, such as electing a missing leader.
     init(
         _ partition: PartitionImage, _ topicID: TopicID, _ number: Int32, _ rules: ReplicationRules.Topic,
         _ image: MetadataImage
@@ -80,7 +82,7 @@ struct PartitionTransition {
         recoveryState = partition.leaderRecoveryState
     }
 
-    /// Replicas with all committed records.
+    /// The replicas that have all committed records: the in-sync replicas and the eligible leaders.
     private struct CompleteReplicas {
         var inSync: [Int32]
         var eligible: [Int32]
@@ -93,15 +95,15 @@ struct PartitionTransition {
 
     private struct Choice {
         var leader = PartitionImage.noLeader
-        /// Whether committed records may be missing.
+        /// Whether the chosen leader may lack committed records.
         var isUnclean = false
-        /// Whether the leader stays though its broker is about to stop.
+        /// Whether the current leader stays, for lack of another, although its broker is shutting down.
         var isKept = false
     }
 
     /// The record of the change; nil when nothing changes.
     func record() -> PartitionChangeRecord? {
-        // Replicas are removed for active ones only: while a broker is gone, its records may be too.
+        // Only active replicas can complete a reassignment: an inactive broker may have lost its records.
         var next = reassignment.completed(inSync: inSyncReplicas.filter(isActive))
         var complete = completeReplicas(next, inSync: next.replicas.filter(inSyncReplicas.contains))
         let choice = choose(next, complete)
@@ -137,12 +139,14 @@ struct PartitionTransition {
                 && (partition.inSyncReplicas.contains(replica) || eligible.contains(replica))
         }
         if rules.tracksEligibleLeaders { return CompleteReplicas(inSync: inSync, eligible: others) }
-        // Eligible leaders are left from when they were tracked; until then the last in sync stays so.
+        // Tracking is off, so the last in-sync replica stays in sync. Eligible leaders from the time when it
+        // was on are kept only if there is no such replica.
         let last = others.filter(partition.inSyncReplicas.contains)
         return CompleteReplicas(inSync: last, eligible: last.isEmpty ? others : [])
     }
 
-    /// Whether others may have records that the replica lacks. The only replica has all.
+    /// Whether `loss` means that `replica` may lack records that other replicas have. Never true for a
+    /// partition's only replica.
     private func hasLost(_ replica: Int32) -> Bool {
         switch loss {
         case .log(replica): return partition.replicas.count > 1
@@ -197,13 +201,15 @@ struct PartitionTransition {
         }
     }
 
-    /// The replica that led last, and has more than the others if all may have lost records.
+    /// The partition's current or most recent leader, unless its log is lost. It is the best candidate when
+    /// all replicas may have lost records.
     private var lastLeader: Int32? {
         let last: Int32?
         if partition.leader != PartitionImage.noLeader {
             last = partition.leader
         } else if partition.lastKnownLeaders.isEmpty {
-            // Written before eligible leaders were tracked.
+            // The partition lost its leader before eligible leaders were tracked: use the last in-sync
+            // replica.
             last = partition.inSyncReplicas.count == 1 ? partition.inSyncReplicas[0] : nil
         } else {
             last = partition.lastKnownLeaders.count == 1 ? partition.lastKnownLeaders[0] : nil
@@ -224,20 +230,20 @@ struct PartitionTransition {
             record.eligibleLeaderReplicas = complete.eligible
         }
         let hasLeader = choice.leader != PartitionImage.noLeader
-        // Logs change while there is a leader.
+        // Discard the reported log ends once there is a leader, because the logs change from then on.
         let crashed = crashedReplicas(complete).map { hasLeader ? CrashedReplica(nodeID: $0.nodeID) : $0 }
         if crashed != partition.crashedReplicas {
             record.unknownTaggedFields = [CrashedReplicasField.make(crashed)]
         }
         let last = lastKnownLeaders(choice)
         if last != partition.lastKnownLeaders { record.lastKnownEligibleLeaderReplicas = last }
-        // A new epoch fences the fetches of a replica that has left. One that is only out of sync needs none:
-        // the partition epoch fences a leader that has not heard of the change (KAFKA-15021).
+        // Setting the leader bumps the leader epoch, which fences the fetches of a removed replica. Shrinking
+        // the ISR needs no bump: the partition epoch fences a leader that missed the change (KAFKA-15021).
         let isFewer = !partition.replicas.allSatisfy(next.replicas.contains)
         if choice.leader != partition.leader || hasLeader && (isFewer || choice.isUnclean || startsEpoch) {
             record.leader = choice.leader
         }
-        // Where there is no other replica, nothing has to be recovered from one.
+        // After an unclean election the leader is in recovery, unless it is the only replica.
         let state = choice.isUnclean && next.replicas.count > 1 ? .recovering : recoveryState
         if state != partition.leaderRecoveryState { record.leaderRecoveryState = state.rawValue }
         return record == unchanged ? nil : record
@@ -251,12 +257,13 @@ struct PartitionTransition {
         if next.removing != partition.removingReplicas { record.removingReplicas = next.removing }
         guard image.metadataVersion.hasDirectories else { return }
         let directories = next.replicas.map { directory(of: $0, choice) }
-        // Kafka keeps the list as it is unless the record has one, also when replicas leave or change places.
+        // Kafka keeps the old directory list unless the record has one, even if replicas are removed or
+        // reordered.
         if directories != partition.directories { record.directories = directories }
     }
 
     private func directory(of replica: Int32, _ choice: Choice) -> DirectoryID {
-        // An empty replica may not lead. It is a follower like others as soon as another one leads.
+        // Mark an emptied replica as lost, so that it is not elected. With a leader it is a normal follower.
         if loss == .log(replica), hasLost(replica), choice.leader == PartitionImage.noLeader { return .lost }
         if let newDirectory, newDirectory.replica == replica { return newDirectory.directory }
         return partition.directory(of: replica) ?? image.brokers[replica]?.defaultDirectory ?? .unassigned
@@ -271,15 +278,15 @@ struct PartitionTransition {
         return lastLeader.map { [$0] } ?? []
     }
 
-    /// Whether both have the same members; neither names one twice.
+    /// Whether two lists without duplicates have the same members, in any order.
     private static func isSame(_ left: [Int32], _ right: [Int32]) -> Bool {
         left.count == right.count && left.allSatisfy(right.contains)
     }
 }
 
 extension MetadataImage {
-    /// Whether a broker may lead a partition, or be in sync: it is active, and so is the directory that its
-    /// replica lies in.
+    /// Whether a broker may lead a partition or be in sync: it is active, and the log directory of its
+    /// replica is online.
     func canLead(_ brokerID: Int32, _ partition: PartitionImage) -> Bool {
         guard let broker = brokers[brokerID], broker.isActive else { return false }
         return broker.hasDirectory(of: partition)
@@ -287,16 +294,16 @@ extension MetadataImage {
 }
 
 extension BrokerImage {
-    /// Whether the directory of its replica of a partition works, as far as is known.
+    /// Whether the log directory of this broker's replica of `partition` is online. True if unknown.
     func hasDirectory(of partition: PartitionImage) -> Bool {
         let directory = partition.directory(of: id) ?? .unassigned
-        // Brokers of old versions name none.
+        // Brokers of old versions register no directories.
         return directory.isUnspecified || directories.isEmpty || directories.contains(directory)
     }
 }
 
 extension DirectoryID {
-    /// Whether it leaves open in which directory a replica lies. Kafka has two such values, for new replicas
-    /// and for those that were made before directories were known.
+    /// Whether this ID is a placeholder for an unknown directory. Kafka has two: one for new replicas, and
+    /// one for replicas from before directories were tracked.
     var isUnspecified: Bool { isReserved && self != .lost }
 }

@@ -3,10 +3,11 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// The broker that a request comes from or is about.
+/// Looks up the registration of the broker that a request refers to.
 enum RegisteredBroker {
-    /// - Parameter epoch: nil: any.
-    /// - Throws: when the broker is not registered, or has another epoch.
+    /// Returns the registered broker `id`.
+    /// - Parameter epoch: the expected broker epoch; nil matches any.
+    /// - Throws: if the broker is not registered, or has another epoch.
     static func find(
         _ id: Int32, epoch: Int64?, _ image: MetadataImage
     ) throws(CommandRefusal) -> BrokerImage {
@@ -24,33 +25,34 @@ enum RegisteredBroker {
 
 /// Registers a broker, at each start of its process.
 public struct RegisterBroker: ControllerCommand {
-    /// What a registered broker is given.
+    /// The result of a successful registration.
     public struct Registration: Hashable, Sendable {
-        /// To be sent along with all that the broker asks for.
+        /// The broker epoch, which the broker must send with all later requests to the controller.
         public let epoch: Int64
 
         public init(epoch: Int64) { self.epoch = epoch }
     }
 
     public var brokerID: Int32
-    /// Drawn at each start of the broker's process.
+    /// A random ID that is new at each start of the broker's process.
     public var incarnationID: UniqueID
     public var endpoints: [NodeEndpoint]
     public var features: [String: ClosedRange<Int16>]
     public var rack: String?
-    /// Its log directories that work.
+    /// The broker's online log directories.
     public var directories: [DirectoryID]
-    /// The broker runs in the controller's process, so that it is active without a heartbeat.
+    /// Whether the broker runs in the controller's process, and so is unfenced without a heartbeat.
     public var isAlive: Bool
-    /// The broker has all records that it had when its process ended.
+    /// Whether the broker's last process shut down cleanly, so that it has lost no records.
     public var wasShutDownCleanly: Bool
-    /// The epoch in which it was shut down cleanly, as its log directories say: an older one shows that they
-    /// are a copy, or have missed a life of the broker (KIP-966). Nil: not told.
+    /// The broker epoch of the clean shutdown, as stored in the log directories (KIP-966); nil if not
+    /// reported. An outdated epoch shows that the directories are an old copy or have missed a run of the
+    /// broker.
     public var previousEpoch: Int64?
-    /// The epoch in which the broker's process ended, though not cleanly, if all records are there that it
-    /// had synced. Nil: not known.
+    /// After an unclean shutdown, the broker epoch of that run, if the log directories still have all records
+    /// that it synced; nil if unknown.
     public var syncedEpoch: Int64?
-    /// The latest epoch of this broker that the process knows of, or -1. Nil: not told, as by older releases.
+    /// The latest epoch of this broker that the registering process knows, or -1. Older releases send nil.
     public var knownEpoch: Int64?
 
     public init(
@@ -77,17 +79,17 @@ public struct RegisterBroker: ControllerCommand {
         try checkFeatures(image)
         let known = image.brokers[brokerID]
         if let known {
-            // Asked again, because the answer was lost.
+            // The same process retries because the response was lost: return its existing epoch.
             if known.incarnationID == incarnationID { return Decision(Registration(epoch: known.epoch)) }
-            // Log directories are locked: the process that had these has ended. One with others may go on.
+            // Log directories are locked, so a shared directory proves that the old process has ended.
             let isSameNode = isAlive || !Set(known.directories).isDisjoint(with: directories)
             if !known.isFenced, !known.isInControlledShutdown, !isSameNode {
                 throw CommandRefusal(
                     .duplicateBrokerRegistration,
                     "another broker \(brokerID) is active; give each broker a node.id of its own")
             }
-            // The request may be a late one of a process that has ended. It would fence its successor and
-            // describe the logs as they were before. A live process asks again when it has the metadata.
+            // Refuse a delayed request of an ended process: it would fence its successor and report an
+            // outdated state of the logs. A live process retries once its metadata have caught up.
             if let knownEpoch, knownEpoch < known.epoch {
                 throw CommandRefusal(
                     .staleBrokerEpoch,
@@ -114,11 +116,11 @@ public struct RegisterBroker: ControllerCommand {
         return context.decision(Registration(epoch: epoch), changes, last: .registerBroker(record))
     }
 
-    /// Refuses a broker that does not support what the cluster has agreed on.
+    /// Refuses a broker that does not support the cluster's finalized feature levels.
     private func checkFeatures(_ image: MetadataImage) throws(CommandRefusal) {
         for feature in ClusterFeature.allCases {
             let level = image.level(of: feature)
-            // A release that does not name the feature would commit records too early (KIP-966).
+            // A release that does not know eligible leader replicas would commit records too early (KIP-966).
             let isNeeded = feature == .eligibleLeaderReplicasVersion && level > 0
             guard let supported = features[feature.rawValue] ?? (isNeeded ? 0...0 : nil),
                 !supported.contains(level)
@@ -136,7 +138,8 @@ public struct RegisterBroker: ControllerCommand {
         }
     }
 
-    /// An upgraded broker is registered as one without replication while it may go back to that release
+    /// The features to store in the registration. A broker that was upgraded from a release without
+    /// replication stays registered as such while it may still be downgraded
     /// (`MetadataImage.copiesPartitions`).
     private func recordedFeatures(
         _ known: BrokerImage?, _ image: MetadataImage
@@ -147,31 +150,32 @@ public struct RegisterBroker: ControllerCommand {
         return features.filter { $0.key != ClusterFeature.eligibleLeaderReplicasVersion.rawValue }
     }
 
-    /// A new process leads and is in sync with nothing until it has caught up, and where its last records may
-    /// be missing it is no eligible leader either (KIP-966). Kafka assumes that of each broker that did not
-    /// stop cleanly. Here a replica has all that it acknowledged, where only synced records are.
+    /// The partition changes for a restarted broker. It loses its leaderships and leaves the in-sync replicas
+    /// until it has caught up. If it may have lost records, it is no eligible leader either (KIP-966). Kafka
+    /// assumes that after every unclean shutdown; here a replica stays eligible if it acknowledged only
+    /// synced records.
     ///
-    /// A broker that is active at once, as part of the controller's process, goes on with what it led: in the
-    /// same epoch if it has lost nothing, else in a new one, as offsets that are given again must not look
-    /// like those that were lost.
+    /// A broker in the controller's process is active at once and keeps its leaderships. It keeps the leader
+    /// epoch after a clean shutdown. Otherwise it gets a new one, so that records at reused offsets can be
+    /// told apart from the lost ones.
     private func partitionChanges(
         _ known: BrokerImage?, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {
         let id = brokerID
-        // Not always the epoch that is registered: a process may end before it learns of its registration.
+        // An older epoch may count too: a process can end before it learns the epoch of its registration.
         func isLastRun(_ epoch: Int64?) -> Bool {
             guard let known, let epoch else { return false }
             return known.hasAcknowledgedNothing(after: epoch)
         }
         let isClean = wasShutDownCleanly && isLastRun(previousEpoch ?? known?.epoch)
         let hasSynced = isLastRun(syncedEpoch)
-        // None of the disks is what it was, so that replicas in unknown directories are gone too.
+        // If all of the broker's directories were replaced, replicas with an unknown directory are lost too.
         let isEmpty = known.map { !$0.directories.isEmpty && $0.directories.allSatisfy(isMissing) } ?? false
         return PartitionChanges.find(image, context.policy) {
             $0.replicas.contains(id)
         } _: { transition in
             let directory = transition.partition.directory(of: id) ?? .unassigned
-            // A replica whose directory is missing leads again once the broker has found it elsewhere.
+            // A replica whose directory is missing can lead again once the broker reports it in another one.
             let isHere = isAlive && !isMissing(directory)
             if isHere { transition.arriving = id } else { transition.departing = id }
             if !isHere || !isClean { transition.inSyncReplicas.removeAll { $0 == id } }

@@ -2,16 +2,17 @@ public import Base
 public import ClusterMetadata
 internal import RecordFormat
 
-/// Finds the reassignments that give topics the replicas that they are to have: a topic that was made while
-/// the cluster had one node has one replica, until others join and it is given more.
+/// Plans the reassignments that raise topics to their intended replication factor. For example, a topic that
+/// was created on a single node has one replica, and gets more when other nodes join.
 public enum ReplicaGrowth {
-    /// The targets for `AlterPartitionReassignments`; empty when nothing can grow. Existing replicas stay,
-    /// also those that are still being added. Partitions that are losing replicas are left alone.
+    /// Returns the targets for `AlterPartitionReassignments`; empty if no partition can grow. Existing
+    /// replicas stay, including those still being added. Partitions that are removing replicas are skipped.
     ///
     /// - Parameters:
-    ///   - maximumCount: partitions at once, as all are copied side by side; the next call finds more.
-    ///   - wanted: the replication factor that a topic is to have; nil: the topic stays as it is. Where the
-    ///     cluster has fewer active brokers that take replicas, their number counts.
+    ///   - maximumCount: the maximum number of targets, because all are copied concurrently. The next call
+    ///     finds the rest.
+    ///   - wanted: returns a topic's intended replication factor, or nil to skip the topic. The factor is
+    ///     capped by the number of active brokers that take replicas.
     public static func targets(
         _ image: MetadataImage, maximumCount: Int, _ generator: inout SeededGenerator,
         wanted: (TopicImage) -> Int?

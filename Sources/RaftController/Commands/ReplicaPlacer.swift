@@ -4,30 +4,31 @@ public import ClusterMetadata
 /// Places the replicas of new partitions: leaders and replicas evenly over the brokers, the replicas of one
 /// partition over as many racks as possible, and fenced brokers last. A pure function of its inputs.
 public struct ReplicaPlacer {
-    /// A broker that takes replicas.
+    /// A candidate broker, with its current numbers of leaders and replicas.
     private struct Place {
         let id: Int32
         let rack: String?
-        /// May take replicas, but leads nothing at present.
+        /// Whether the broker is fenced or shutting down: it may get replicas, but cannot lead now.
         let isInactive: Bool
-        /// Breaks ties: drawn, so that clusters of equal brokers do not all begin with the first.
+        /// A random tie-breaker, so that placement among equal brokers does not always start with the first.
         let rank: UInt64
-        /// Within the topic, then within the cluster.
+        /// The broker's numbers of preferred leaders and replicas: in the current topic, and in all topics.
         var topicLeaders = 0
         var topicReplicas = 0
         var allLeaders: Int
         var allReplicas: Int
-        /// How many partitions of the topic that this broker leads each other broker follows, and how many of
-        /// them it takes over when this one fails.
+        /// For the topic's partitions that this broker leads: how many each other broker follows, and for how
+        /// many it is the second replica, which takes over if this broker fails.
         var topicFollowers: [Int32: Int] = [:]
         var topicSuccessors: [Int32: Int] = [:]
     }
 
     private var places: [Place]
 
+    /// Creates a placer that balances new replicas against the existing ones.
     /// - Parameters:
-    ///   - brokers: those that may be chosen.
-    ///   - topics: what they hold so far.
+    ///   - brokers: the brokers that may get replicas.
+    ///   - topics: the existing topics, which give the brokers' current load.
     public init(_ brokers: [BrokerImage], holding topics: TopicsImage, _ generator: inout SeededGenerator) {
         places = brokers.map { broker in
             let count = topics.replicaCounts[broker.id]
@@ -40,11 +41,12 @@ public struct ReplicaPlacer {
     /// How many brokers may be chosen.
     public var brokerCount: Int { places.count }
 
-    /// How many of them may lead at present.
+    /// How many of the candidate brokers are active, and so can lead.
     public var activeCount: Int { places.count { !$0.isInactive } }
 
-    /// Begins a new topic: evenness counts anew within it.
-    /// - Parameter existing: its partitions so far.
+    /// Starts placing for another topic. Resets the per-topic counts, so that each topic is balanced by
+    /// itself.
+    /// - Parameter existing: the partitions that the topic already has.
     public mutating func beginTopic(_ existing: [PartitionImage] = []) {
         for index in places.indices {
             places[index].topicLeaders = 0
@@ -55,9 +57,9 @@ public struct ReplicaPlacer {
         for partition in existing { count(partition.replicas) { $0 += 1 } }
     }
 
-    /// The replicas of the topic's next partition, the preferred leader first.
+    /// Chooses the replicas of the topic's next partition, the preferred leader first.
     ///
-    /// - Parameter count: 1 up to `brokerCount`.
+    /// - Parameter count: the replication factor, from 1 to `brokerCount`.
     public mutating func place(_ count: Int) -> [Int32] {
         invariant(
             count >= 1 && count <= places.count, "\(count) replicas on \(places.count) brokers")
@@ -66,8 +68,8 @@ public struct ReplicaPlacer {
         return replicas
     }
 
-    /// Gives an existing partition of the topic more replicas, and the preferred leader that suits the topic
-    /// best. As many as there are brokers for.
+    /// Extends the replicas of an existing partition to `count`, or as far as there are brokers. Reorders
+    /// them so that the topic's preferred leaders stay balanced.
     public mutating func grow(_ replicas: [Int32], to count: Int) -> [Int32] {
         forget(replicas)
         var grown = extend(replicas, to: count)
@@ -93,7 +95,7 @@ public struct ReplicaPlacer {
         return chosen
     }
 
-    /// The second replica leads when the first one fails: not always the same broker should take over.
+    /// Chooses the second replica, which leads if the first fails, so that failover is spread over brokers.
     private func withBestSuccessor(_ replicas: [Int32]) -> [Int32] {
         guard let leader = places.first(where: { $0.id == replicas.first }) else { return replicas }
         func key(_ replica: Int32) -> [UInt64] {
@@ -142,10 +144,10 @@ public struct ReplicaPlacer {
         }
     }
 
-    /// Brokers without a rack are each one of their own.
+    /// The broker's rack. A broker without a rack counts as a rack of its own.
     private func rackName(_ place: Place) -> String { place.rack ?? "\u{0}\(place.id)" }
 
-    /// The smaller, the better.
+    /// The sort key for choosing the next replica: the broker with the lexicographically smallest key wins.
     private func key(_ place: Place, after chosen: [Int32], _ racks: NameSet) -> [UInt64] {
         let counts: [Int]
         if let leader = chosen.first {

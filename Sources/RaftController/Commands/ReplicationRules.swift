@@ -1,17 +1,17 @@
 internal import Base
 internal import ClusterMetadata
 
-/// The settings that decide which replicas of a topic count and may lead. The controller reads them from its
-/// own metadata, so that every node that becomes controller decides alike.
+/// The settings that govern in-sync replicas and leader elections. The controller reads them from the
+/// metadata, so that every node decides the same way when it becomes the controller.
 struct ReplicationRules {
-    /// Of one topic.
+    /// The effective replication settings of one topic.
     struct Topic: Hashable {
-        /// `min.insync.replicas`. Partitions with fewer replicas need all of theirs
+        /// `min.insync.replicas`. For a partition with fewer replicas, the minimum is its number of replicas
         /// (`PartitionImage.minimumInSyncReplicas`).
         var minimumInSyncReplicas: Int
         /// `unclean.leader.election.enable`
         var allowsUncleanLeaders: Bool
-        /// Whether eligible leaders are written down (KIP-966).
+        /// Whether the metadata track eligible leader replicas (KIP-966).
         var tracksEligibleLeaders: Bool
         /// Whether records count as replicated only once they are synced (`dmq.ack.durability`).
         var acknowledgesOnlySynced: Bool
@@ -20,11 +20,11 @@ struct ReplicationRules {
     static let minimumSetting = "min.insync.replicas"
     static let uncleanSetting = "unclean.leader.election.enable"
     private static let durabilitySetting = "dmq.ack.durability"
-    /// Settings whose change may change leaders.
+    /// The settings that can change a partition's leader or eligible leaders when they are altered.
     static let names = [minimumSetting, uncleanSetting]
 
     private let configurations: ConfigurationsImage
-    /// What holds for topics without settings of their own.
+    /// The cluster-wide settings, which apply unless a topic overrides them.
     private let usual: Topic
 
     init(_ image: MetadataImage, _ policy: CommandPolicy) {
@@ -32,7 +32,7 @@ struct ReplicationRules {
         let stored = configurations[.allBrokers]
         var isSynced = stored[Self.durabilitySetting].map(Self.isSynced) ?? policy.acknowledgesOnlySynced
         var minimum = stored[Self.minimumSetting].flatMap { Int($0) } ?? policy.minimumInSyncReplicas
-        // A broker with a lower value of its own commits records earlier: the lowest one is safe for all.
+        // Use the lowest minimum of any broker: a leader with a lower value commits with fewer replicas.
         for broker in image.brokers.sorted {
             let own = configurations[.broker(broker.id)]
             if let value = own[Self.minimumSetting].flatMap({ Int($0) }) { minimum = min(minimum, value) }

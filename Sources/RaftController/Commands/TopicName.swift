@@ -6,7 +6,7 @@ internal import LogStorage
 enum TopicName {
     static let maximumByteCount = 249
 
-    /// What is wrong with a name for a new topic; nil when it is good.
+    /// Returns an error message if `name` is not a valid topic name, else nil.
     static func problem(_ name: String) -> String? {
         if LogLayout.isValidTopic(name) { return nil }
         if name.isEmpty { return "a topic's name may not be empty" }
@@ -18,7 +18,7 @@ enum TopicName {
         return "topic name \(quoted(name)) has a character that is none of a-z, A-Z, 0-9, '.', '_' and '-'"
     }
 
-    /// Untrusted text for messages: as it is where it is printable ASCII.
+    /// Quotes untrusted text for a message: truncates it, and replaces all but printable ASCII with "?".
     static func quoted(_ name: String) -> String {
         let text = name.unicodeScalars.prefix(maximumByteCount).map { scalar in
             scalar.value >= 0x20 && scalar.value < 0x7F ? String(scalar) : "?"

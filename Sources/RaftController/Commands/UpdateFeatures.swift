@@ -2,21 +2,21 @@ internal import Base
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Brings features of the cluster to other levels, all of them or none (KIP-584, KIP-1022).
+/// Changes the cluster's feature levels (KIP-584, KIP-1022). Either all changes apply or none.
 public struct UpdateFeatures: ControllerCommand {
-    /// Which way a level may go; raw values are the protocol's.
+    /// Whether a change is an upgrade or a downgrade. Raw values are those of the protocol.
     public enum Direction: Int8, Hashable, Sendable, CaseIterable {
         case upgrade = 1
-        /// Back, if nothing is lost by it.
+        /// A downgrade that must not lose metadata.
         case safeDowngrade = 2
-        /// Back in any case.
+        /// A downgrade that accepts a loss of metadata. dmq treats it like `safeDowngrade`.
         case unsafeDowngrade = 3
     }
 
-    /// What is to become of one feature.
+    /// The change of one feature.
     public struct Change: Hashable, Sendable {
         public var feature: String
-        /// 0 turns it off.
+        /// The new level; 0 disables the feature.
         public var level: Int16
         public var direction: Direction
 
@@ -28,7 +28,7 @@ public struct UpdateFeatures: ControllerCommand {
     }
 
     public var changes: [Change]
-    /// Nothing is changed.
+    /// If true, the request is only validated and nothing is changed.
     public var validateOnly: Bool
 
     public init(_ changes: [Change], validateOnly: Bool = false) {
@@ -42,7 +42,7 @@ public struct UpdateFeatures: ControllerCommand {
         try context.checkCount(changes.count)
         var records: [MetadataRecord] = []
         var named: Set<String> = []
-        // One request may bring a feature and the version that it depends on.
+        // Check against the new metadata.version: a request may raise it along with a feature that needs it.
         let version =
             changes.first { $0.feature == MetadataVersion.featureName }.map { MetadataVersion($0.level) }
             ?? image.metadataVersion
@@ -67,9 +67,9 @@ public struct UpdateFeatures: ControllerCommand {
         return decision
     }
 
-    /// Checks a change.
+    /// Validates the change of one feature.
     /// - Parameter version: the metadata version after all changes.
-    /// - Returns: whether it is one.
+    /// - Returns: false if the feature already has the requested level.
     private func isNews(
         _ change: Change, _ image: MetadataImage, _ version: MetadataVersion, _ context: DecisionContext
     ) throws(CommandRefusal) -> Bool {
@@ -119,8 +119,8 @@ public struct UpdateFeatures: ControllerCommand {
         return true
     }
 
-    /// The quorum has a level of its own, in its own records. It raises it by itself, unless the cluster
-    /// comes from Kafka.
+    /// Validates a change of kraft.version, and returns whether it must be raised. Raft stores this level in
+    /// control records and raises it automatically, except in a cluster that was adopted from Kafka.
     private func checkKRaftVersion(
         _ level: Int16, _ image: MetadataImage, _ context: DecisionContext
     ) throws(CommandRefusal) -> Bool {

@@ -1,21 +1,23 @@
 internal import ClusterMetadata
 internal import KafkaProtocol
 
-/// What sessions, leases and keys are bounded by: every node has all of them in memory, and they share their
-/// log with the metadata that the cluster lives by. Who needs more needs a topic or a database.
+/// The limits on sessions, leases and keys. Every node holds all of them in memory, and they share the log
+/// with the cluster's metadata. Applications that need more should use a topic or a database.
 enum CoordinationLimits {
-    /// Of sessions, of leases and of keys, each.
+    /// The maximum number of sessions, of leases and of keys, each counted separately.
     static let count = 10_000
-    /// Names and values of all keys together.
+    /// The maximum total size of the names and values of all keys.
     static let keyByteCount = 32 << 20
-    /// A value stands in one string of a record, which Kafka reads up to 32767 bytes.
+    /// The maximum size of a value. It is stored in one string of a record, which Kafka limits to 32767
+    /// bytes.
     static let valueByteCount = 16 << 10
     static let nameByteCount = 255
-    /// A controller that takes over needs a second or so: shorter sessions would end with each failover.
-    /// Longer ones would keep for hours what a user has left that is gone.
+    /// The allowed session time-outs. A controller failover takes about a second, and would end shorter
+    /// sessions. Longer ones would keep the leases and keys of a dead client for hours.
     static let timeoutMilliseconds: ClosedRange<Int64> = 1_000...3_600_000
 
-    /// Names stand in paths and log lines, and are compared byte by byte.
+    /// Refuses names that are empty, too long, or not printable ASCII without spaces. Names appear in URL
+    /// paths and log lines, and are compared by their bytes.
     static func check(name: String) throws(CommandRefusal) {
         let isPlain = name.utf8.allSatisfy { $0 > UInt8(ascii: " ") && $0 < 0x7f }
         if !name.isEmpty, name.utf8.count <= nameByteCount, isPlain { return }
@@ -33,7 +35,7 @@ enum CoordinationLimits {
                 + "ones in a topic, and their offset here")
     }
 
-    /// Refuses one more of something.
+    /// Throws if `count` sessions, leases or keys already reach the limit. `kind` names them in the message.
     static func check(_ count: Int, _ kind: String) throws(CommandRefusal) {
         guard count >= Self.count else { return }
         throw CommandRefusal(
@@ -42,7 +44,7 @@ enum CoordinationLimits {
 }
 
 extension CoordinationImage {
-    /// A session that has not ended.
+    /// Looks up a session. Throws UNKNOWN_MEMBER_ID if it has ended or never existed.
     func session(_ id: SessionID) throws(CommandRefusal) -> SessionImage {
         if let session = sessions[id] { return session }
         throw CommandRefusal(

@@ -1,13 +1,13 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Sets a key.
+/// Creates a key in the cluster's key-value store, or replaces its value.
 public struct PutKey: SessionCommand {
     public var name: String
     public var value: String
-    /// The version that the key must have: 0, it must not be there; nil, any.
+    /// The version that the key must have (compare-and-set): 0 if it must not exist, nil for no check.
     public var expectedVersion: Int64?
-    /// The session that a new key ends with. Of one that is there it may be left out, and cannot be changed.
+    /// The session whose end deletes the key. For an existing key it may be omitted, but cannot be changed.
     public var session: SessionID?
 
     public init(_ name: String, _ value: String, expectedVersion: Int64? = nil, session: SessionID? = nil) {
@@ -51,7 +51,7 @@ public struct PutKey: SessionCommand {
 /// Deletes a key.
 public struct DeleteKey: ControllerCommand {
     public var name: String
-    /// The version that the key must have; nil, any.
+    /// The version that the key must have; nil for no check.
     public var expectedVersion: Int64?
 
     public var isLinearizable: Bool { true }
@@ -61,7 +61,7 @@ public struct DeleteKey: ControllerCommand {
         self.expectedVersion = expectedVersion
     }
 
-    /// The outcome is the key as it was.
+    /// The outcome is the deleted key.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<KeyImage> {
@@ -74,7 +74,8 @@ public struct DeleteKey: ControllerCommand {
 }
 
 extension KeyImage? {
-    /// Refuses a change that somebody has come before.
+    /// Throws unless the key has the `expected` version. A missing key has version 0, and nil skips the
+    /// check.
     fileprivate func check(_ name: String, _ expected: Int64?) throws(CommandRefusal) {
         let version = self?.version ?? 0
         guard let expected, expected != version else { return }

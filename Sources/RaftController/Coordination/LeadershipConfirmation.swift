@@ -1,14 +1,14 @@
 internal import ClusterMetadata
 internal import KafkaProtocol
 
-/// Those who wait to hear that this node decides still. A leader that was cut off does not know by itself
-/// that there is another: it learns it when a record that it writes now is not committed. One record serves
-/// all who ask while the one before it is under way.
+/// The commands that wait for proof that this node is still the quorum's leader. A partitioned leader cannot
+/// know that it was replaced, so it appends a no-op record: only the real leader can commit it. All commands
+/// that arrive while one such record is in flight share the next one.
 struct LeadershipConfirmation {
     fileprivate(set) var waiting: [(CommandRefusal?) -> Void] = []
     fileprivate(set) var isUnderWay = false
 
-    /// The record that shows it, which says nothing else.
+    /// Appends the no-op record whose commit proves the leadership.
     fileprivate struct Question: ControllerCommand {
         func decide(
             _ image: MetadataImage, _ context: inout DecisionContext
@@ -19,16 +19,17 @@ struct LeadershipConfirmation {
 }
 
 extension Controller {
-    /// Answers a command that writes nothing.
+    /// Completes a command that writes no records, once all earlier records are committed. A linearizable
+    /// command also waits for a confirmation of the leadership.
     func settle(
         _ command: some ControllerCommand, _ finish: @escaping (CommandRefusal?) -> Void
     ) {
-        // Nobody else can decide where there is no other voter.
+        // The only voter needs no confirmation, because no other node can become leader.
         command.isLinearizable && !quorum.isOnlyVoter ? confirmLeadership(finish) : wait(finish)
     }
 
-    /// Calls back when the quorum has confirmed that nobody else had decided anything when this was called:
-    /// all that is committed by then is in `image`.
+    /// Calls `completion` once the quorum has confirmed that this node was still the leader at the time of
+    /// this call. `image` then contains all records that were committed before the call.
     func confirmLeadership(_ completion: @escaping (CommandRefusal?) -> Void) {
         guard confirmation.waiting.count < configuration.maximumPendingCount else {
             return completion(

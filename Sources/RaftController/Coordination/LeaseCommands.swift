@@ -1,8 +1,8 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Takes a lease for a session, if nobody holds it. Who has not heard the answer asks again, and is told the
-/// same.
+/// Acquires a lease for a session if it is free. The command is idempotent, so a client can retry it after a
+/// lost response.
 public struct AcquireLease: SessionCommand {
     public var name: String
     public var session: SessionID?
@@ -14,7 +14,7 @@ public struct AcquireLease: SessionCommand {
         holder = session
     }
 
-    /// The outcome is the lease as it is then: held by this session, or by another.
+    /// The outcome is the lease after the command. It is held by another session if it was not free.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<LeaseImage> {
@@ -27,7 +27,7 @@ public struct AcquireLease: SessionCommand {
     }
 }
 
-/// Gives a lease back.
+/// Releases a lease that the session holds.
 public struct ReleaseLease: SessionCommand {
     public var name: String
     public var session: SessionID?
@@ -39,7 +39,7 @@ public struct ReleaseLease: SessionCommand {
         holder = session
     }
 
-    /// The outcome is the lease as it was.
+    /// The outcome is the released lease.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<LeaseImage> {

@@ -1,7 +1,7 @@
 public import ClusterMetadata
 
-/// Looks at the metadata as they are now: what anybody was told before the question is in the answer,
-/// whichever node told it.
+/// A linearizable read of the metadata: the result includes every change that any node acknowledged before
+/// the read began.
 public struct ReadMetadata<Answer: Sendable>: ControllerCommand {
     private let read: @Sendable (MetadataImage) throws(CommandRefusal) -> Answer
 

@@ -1,7 +1,7 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// A command in the name of a session, which is heard of by it.
+/// A command on behalf of a session. Submitting it counts as a heartbeat of that session.
 public protocol SessionCommand: ControllerCommand {
     var session: SessionID? { get }
 }
@@ -10,10 +10,10 @@ extension SessionCommand {
     public var isLinearizable: Bool { true }
 }
 
-/// Begins a session. Who has not heard the answer begins another: the first ends by itself.
+/// Begins a session. If the response is lost, the client begins another one, and the first times out.
 public struct BeginSession: ControllerCommand {
     public var timeoutMilliseconds: Int64
-    /// What the user calls it; may be empty.
+    /// A label that the client chooses for the session; may be empty.
     public var name: String
 
     public var isLinearizable: Bool { true }
@@ -36,7 +36,7 @@ public struct BeginSession: ControllerCommand {
         if !name.isEmpty { try CoordinationLimits.check(name: name) }
         try CoordinationLimits.check(image.coordination.sessions.count, "sessions")
         var id = SessionID(context.newID())
-        // A dash in front looks like an option on command lines.
+        // An ID with a leading dash would look like an option on a command line.
         while image.coordination.sessions[id] != nil || id.description.hasPrefix("-") {
             id = SessionID(context.newID())
         }
@@ -45,7 +45,7 @@ public struct BeginSession: ControllerCommand {
     }
 }
 
-/// Says that the user of a session is there.
+/// A session's heartbeat: restarts its time-out without writing a record.
 public struct RenewSession: SessionCommand {
     public var session: SessionID?
     private let id: SessionID
@@ -62,7 +62,7 @@ public struct RenewSession: SessionCommand {
     }
 }
 
-/// Ends a session: its leases are free, and the keys that are bound to it are gone.
+/// Ends a session, which releases its leases and deletes the keys that are bound to it.
 public struct EndSession: ControllerCommand {
     private let id: SessionID
 
@@ -70,7 +70,7 @@ public struct EndSession: ControllerCommand {
 
     public init(_ id: SessionID) { self.id = id }
 
-    /// The outcome is the session as it was.
+    /// The outcome is the session that was ended.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<SessionImage> {

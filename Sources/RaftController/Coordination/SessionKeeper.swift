@@ -2,25 +2,25 @@ internal import Base
 internal import ClusterMetadata
 internal import RecordFormat
 
-/// Ends the sessions of users of whom nothing is heard any more, while this node decides.
+/// Expires client sessions that miss their heartbeats, while this node is the active controller.
 ///
-/// Written down is only that a session begins and that it ends. When it was heard of last is known here, and
-/// to nobody else: whoever comes to decide gives each session a whole time-out, and so does a node that has
-/// stood still, as it could not hear anybody. Sessions may so last longer than they should, never shorter.
+/// The log records only the beginning and end of a session; heartbeat times are kept in memory here. So a new
+/// controller gives each session a full time-out, as does a controller that was paused and could not receive
+/// heartbeats. A session may therefore last longer than its time-out, but never shorter.
 final class SessionKeeper: MetadataObserver {
     private unowned let controller: Controller
     private let timeSource: any TimeSource
-    /// Until when each session lasts if nothing more is heard of it, in milliseconds.
+    /// When each session expires without another heartbeat, in milliseconds of the monotonic clock.
     private var ends: [SessionID: Int64] = [:]
-    /// Each session once, at a time at which it may have ended.
+    /// One entry for each session, at the earliest time that it can expire. Heartbeats update only `ends`.
     private var deadlines = DeadlineQueue<SessionID>()
-    /// The epoch in which sessions are kept here; nil: another node does.
+    /// The epoch in which this node tracks the sessions; nil while it is not the active controller.
     private var epoch: LeaderEpoch?
     private var lastTick: Int64 = 0
 
-    /// `tick` is called about once a second. One that is so late comes from a node that stood still.
+    /// A longer gap between calls of `tick`, which runs about once a second, means that the node was paused.
     private static let standstillMilliseconds: Int64 = 3_000
-    /// When the end of a session could not be written, it is tried again after so long.
+    /// The delay before a failed `EndSession` command is retried.
     private static let retryMilliseconds: Int64 = 1_000
 
     init(_ controller: Controller, timeSource: any TimeSource) {
@@ -30,14 +30,14 @@ final class SessionKeeper: MetadataObserver {
 
     private var now: Int64 { Int64(timeSource.monotonicNanoseconds() / 1_000_000) }
 
-    /// Something has come in the name of a session.
+    /// Records a heartbeat of a session, which restarts its time-out.
     func hear(_ id: SessionID) {
         follow()
         guard ends[id] != nil, let session = controller.image.coordination.sessions[id] else { return }
         ends[id] = now + session.timeoutMilliseconds
     }
 
-    /// Ends what is over. About once a second.
+    /// Ends the sessions that have timed out. Call it about once a second.
     func tick() {
         let now = now
         if now - lastTick > Self.standstillMilliseconds { epoch = nil }
@@ -56,7 +56,8 @@ final class SessionKeeper: MetadataObserver {
         }
     }
 
-    /// Takes over all sessions where this node has come to decide.
+    /// Restarts all session time-outs if this node has become the active controller, or forgets them if it no
+    /// longer is.
     private func follow() {
         let current = controller.isActive ? controller.epoch : nil
         if current == epoch { return }

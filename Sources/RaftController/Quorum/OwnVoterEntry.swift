@@ -4,18 +4,20 @@ public import KafkaProtocol
 internal import RaftConsensus
 internal import RecordFormat
 
-/// What the quorum has written down of this voter: where it listens, and what it supports. A voter that was
-/// started with other settings tells the leader (KIP-853), so that the others find it after it has moved.
+/// Schedules updates of this node's entry in the voter set: its endpoints and supported versions. A voter
+/// that restarts with other settings sends them to the leader (KIP-853), so that others find its new address.
 struct OwnVoterEntry {
-    /// When to tell it, in nanoseconds of the monotonic clock; nil: it is right, or this node does not vote.
+    /// When to send the next update, in nanoseconds of the monotonic clock; nil if the entry is correct or
+    /// this node is no voter.
     fileprivate(set) var due: UInt64?
 
-    /// The leader may have changed, or have another change of voters under way.
+    /// The nanoseconds between retries. An update can fail during a change of the leader or of the voters.
     fileprivate static let pause: UInt64 = 500_000_000
 }
 
 extension Controller {
-    /// How this voter's entry should be; nil where it is so, and where voters are known by number only.
+    /// This node's voter entry according to its configuration; nil if the stored entry already matches, or if
+    /// voters have no directory IDs.
     private var correctedEntry: Voter? {
         guard let entry = quorum.ownEntry, entry.key.directoryID != nil, !configuration.endpoints.isEmpty
         else { return nil }
@@ -25,7 +27,8 @@ extension Controller {
         return right == entry ? nil : right
     }
 
-    /// The voters may have changed, or who leads them.
+    /// Schedules an update if this node's voter entry is outdated. Called when voters or leader may have
+    /// changed.
     func lookAtOwnEntry() {
         if correctedEntry == nil {
             ownEntry.due = nil
@@ -42,7 +45,7 @@ extension Controller {
         }
         ownEntry.due = now + OwnVoterEntry.pause
         if isActive { return propose(.update(voter)) { _ in } }
-        // While nobody leads the others must know, or they could not ask this node for its vote.
+        // Without a leader, tell all voters: they need the new address to ask this node for its vote.
         let others = leaderID.map { [$0] } ?? quorum.voters.voters.map(\.key.id)
         logger.log(
             leaderID == nil ? .debug : .info, "tells the metadata quorum where it listens",
@@ -50,7 +53,7 @@ extension Controller {
         let request = UpdateRaftVoterRequest(voter, clusterID: configuration.clusterID, epoch: epoch)
         for id in others where id != configuration.nodeID {
             guard let address = endpoint(ofVoter: id) else { continue }
-            // Whether it was taken shows in the log.
+            // Ignore the response: the update is retried until it appears in the log.
             endpoint.peers?.ask(request, of: id, at: address) { _ in }
         }
     }
@@ -69,7 +72,7 @@ extension UpdateRaftVoterRequest {
 }
 
 extension QuorumChange {
-    /// What a voter says of itself; nil where it says no address, or no versions.
+    /// Converts an UpdateRaftVoter request; nil if it has no listener or an invalid range of versions.
     public init?(_ request: UpdateRaftVoterRequest) {
         let versions = request.kRaftVersionFeature
         guard !request.listeners.isEmpty, versions.minSupportedVersion <= versions.maxSupportedVersion else {

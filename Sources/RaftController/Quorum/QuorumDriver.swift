@@ -5,33 +5,33 @@ internal import RaftConsensus
 internal import RecordFormat
 internal import SystemIO
 
-/// Told what becomes of the metadata log, on the driver's lane.
+/// Receives the events of a `QuorumDriver`, on the driver's lane.
 protocol QuorumDriverDelegate: AnyObject {
-    /// Everything below `offset` is committed.
+    /// Called when all records below `offset` are committed.
     func quorumCommitted(upTo offset: Offset)
-    /// Whoever proposed something under an earlier leadership will not hear what becomes of it. `leaderID` is
-    /// nil while none is known.
+    /// Called when this node's role, epoch or leader changes. The fate of records that it proposed as an
+    /// earlier leader is not reported. `leaderID` is nil while no leader is known.
     func quorumRoleChanged(isLeader: Bool, epoch: LeaderEpoch, leaderID: Int32?)
-    /// The log begins anew with this snapshot, all of which is committed.
+    /// Called when a snapshot from the leader replaces the log. The whole snapshot is committed.
     func quorumInstalled(_ snapshot: LoadedMetadata)
-    /// What was appended and is not committed may be gone, for want of room: a later `resume` may help.
+    /// Called when uncommitted records may be lost because the disk is full. A later `resume` may succeed.
     func quorumLost(because reason: String)
-    /// The quorum goes on without this node, which cannot keep its promises or was lied to.
+    /// Called when this node leaves the quorum for good, after a disk failure or a violation of Raft's rules.
     func quorumFailed(because reason: String)
 }
 
-/// Carries messages to the other members; each may be lost.
+/// Sends Raft messages to the other members of the quorum. Any message may be lost.
 protocol QuorumMessenger: AnyObject {
     func send(_ message: RaftMessage)
 }
 
-/// Runs a member of the quorum on the metadata log: carries out what `RaftNode` asks for, in its order, and
-/// tells it what is done. Owned by the controller's lane.
+/// Connects the state machine `RaftNode` to the metadata log and the network: executes its effects in order,
+/// and reports their completion back to it. Owned by the controller's lane.
 final class QuorumDriver: PartitionLogObserver {
-    /// What a member is.
+    /// The identity and configuration of this node as a quorum member.
     struct Member {
         var replica: ReplicaKey
-        /// The voters, where neither a snapshot nor the log names any.
+        /// The voters to use if neither a snapshot nor the log lists any.
         var configuredVoters: Quorum
         var raft: RaftConfiguration
     }
@@ -40,35 +40,35 @@ final class QuorumDriver: PartitionLogObserver {
     private let member: Member
     weak var delegate: (any QuorumDriverDelegate)?
     weak var messenger: (any QuorumMessenger)?
-    /// Nil before the start and when the log has lost something, until `resume`.
+    /// The Raft state machine. Nil before `start`, and after lost appends until `resume`.
     private var node: RaftNode? { didSet { isDeadlineKnown = false } }
-    /// Of the node. Asked for after each turn of the lane, while the node changes far less often.
+    /// A cache of the Raft node's next deadline, which is read after every turn but changes far less often.
     private var deadline: Duration?
     private var isDeadlineKnown = false
-    /// While there is no node: the voters that the last one knew.
+    /// The last known voters, for use while `node` is nil.
     private var lastVoters: Quorum
     private var generator: SeededGenerator
-    /// Changes of the log that are not known to be synced, and where it ended after each.
+    /// The log changes that wait for a sync, each with the log end offset after it.
     private var unsynced = Backlog<(ticket: LogTicket, endOffset: Offset)>()
-    /// Answers with records that are not written yet.
+    /// Fetch responses that wait until their records are written to the file and can be read.
     private var unread: [RaftMessage] = []
     private var highWatermark = Offset.zero
     private var reportedOffset = Offset.zero
     private var isRunning = false
-    /// Counts the nodes that there were: what an earlier one wanted done is not done any more.
+    /// The generation of `node`. Effects of an earlier generation are dropped.
     private var life = 0
-    /// Set by the effects in their order, which lags behind the node.
+    /// Whether this node is leader according to the effects executed so far, which lag behind `node`.
     private var appendsAsLeader = false
     /// The last epoch whose leader was logged at info level.
     private var loggedEpoch: LeaderEpoch?
     private var failure: String?
     private let timeSource: any TimeSource
     private let logger: Logger
-    /// While the log has lost something: when `tick` tries to resume. A node that is still starting has no
-    /// other occasion, and needs the log to finish its start.
+    /// After lost appends, when `tick` next tries to `resume`. A node that is still starting has no other
+    /// trigger for that, and needs the log to finish its start.
     private var resumeTime: Duration?
     private static let resumeInterval: Duration = .seconds(1)
-    /// Off until the metadata show that the cluster is not one of Kafka's.
+    /// Whether Raft raises kraft.version to 1 automatically. Never for a cluster adopted from Kafka.
     var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
 
     init(
@@ -89,23 +89,23 @@ final class QuorumDriver: PartitionLogObserver {
     var endOffset: Offset { log.log.logEndOffset }
     var isLeader: Bool { node?.role == .leader && appendsAsLeader }
     var leaderID: Int32? { node?.leaderID }
-    /// The epoch that the node is in.
+    /// The current Raft epoch of this node.
     var epoch: LeaderEpoch { node.map { LeaderEpoch(raft: $0.promise.epoch) } ?? .none }
-    /// Whether what this leadership has written first is committed, and with it all from before.
+    /// Whether this leader has committed a record of its own epoch, and with it all earlier records.
     var hasCommittedItsEpoch: Bool { node?.hasCommittedItsEpoch ?? false }
 
-    /// Whether messages are heard: not before the start, and not while the log has lost something.
+    /// Whether this node handles Raft messages: false before `start`, and after lost appends until `resume`.
     var takesPart: Bool { node != nil }
 
-    /// Whether nobody else has a vote.
+    /// Whether this node is the only voter.
     var isOnlyVoter: Bool { voters.voters.map(\.key.id) == [member.replica.id] }
 
-    /// Who leads instead, for messages.
+    /// A description of the current leader, for NOT_CONTROLLER error messages.
     var describedLeader: String {
         leaderID.map { "node \($0) leads the metadata quorum" } ?? "no leader of the metadata quorum is known"
     }
 
-    /// When `tick` is to be called.
+    /// When `tick` must be called next, on the monotonic clock.
     var nextDeadline: Duration? {
         if !isDeadlineKnown {
             deadline = node?.nextDeadline
@@ -114,13 +114,13 @@ final class QuorumDriver: PartitionLogObserver {
         return deadline ?? resumeTime
     }
 
-    // MARK: Life
+    // MARK: Starting and stopping
 
-    /// The newest snapshot, which is committed.
+    /// Loads the newest valid snapshot, whose records are all committed.
     func load() throws(MetadataLogError) -> LoadedMetadata { try log.load() }
 
-    /// Takes part from now on. A voter that is alone leads when this returns, though nothing of its epoch
-    /// need be committed.
+    /// Joins the quorum. If this node is the only voter, it is the leader on return, though it may not have
+    /// committed a record of its epoch yet.
     func start(_ loaded: LoadedMetadata) throws(MetadataLogError) {
         log.log.observer = self
         try takePart(loaded)
@@ -130,7 +130,7 @@ final class QuorumDriver: PartitionLogObserver {
         let stored: QuorumState?
         do { stored = try log.quorumState.read() } catch { throw .stateFile(error) }
         let view = try log.view(loaded, configured: member.configuredVoters)
-        // Version 0 of the file names the voters; a log and a file of different quorums do not go together.
+        // Version 0 of `quorum-state` lists the voters. Refuse a file from another quorum than the log's.
         let voters = view.voters.quorum
         if let named = stored?.voters, !named.isEmpty, Set(named) != Set(voters.voters.map(\.key.id)) {
             throw .otherVoters(path: log.log.path, found: named, expected: voters.voters.map(\.key.id))
@@ -150,14 +150,14 @@ final class QuorumDriver: PartitionLogObserver {
         tick()
     }
 
-    /// Goes on after the log has lost something, if there is room again.
-    /// - Returns: whether the node takes part.
+    /// Rejoins the quorum after lost appends, if the disk has space again.
+    /// - Returns: whether this node now takes part in the quorum.
     @discardableResult
     func resume() -> Bool {
         if node != nil { return true }
         if failure != nil || log.log.directory.isFull { return false }
         do throws(MetadataLogError) {
-            // The log was cut back and may not be on stable storage as it is.
+            // The log was truncated and may be unsynced, but a new `RaftNode` assumes that it is durable.
             do { try log.log.syncNow() } catch { throw .log(error) }
             try takePart(try log.load())
         } catch {
@@ -180,9 +180,9 @@ final class QuorumDriver: PartitionLogObserver {
         resumeTime = nil
     }
 
-    // MARK: What comes in
+    // MARK: Inputs
 
-    /// Time has passed.
+    /// Handles Raft's expired timers, and retries `resume` when that is due.
     func tick() {
         if let time = resumeTime, time <= now {
             resumeTime = now + Self.resumeInterval
@@ -197,7 +197,7 @@ final class QuorumDriver: PartitionLogObserver {
         run()
     }
 
-    /// A request of this node will get no answer.
+    /// Tells Raft that one of this node's requests has failed and will get no response.
     /// - Parameter isRefused: the receiver's address refused the connection, so no process listens there.
     func requestFailed(_ request: RaftMessage, isRefused: Bool) {
         let knewLoss = node?.hasLostLeader ?? false
@@ -210,8 +210,8 @@ final class QuorumDriver: PartitionLogObserver {
         run()
     }
 
-    /// Appends records as one batch, which is committed as a whole or lost.
-    /// - Returns: the offset after them; `delegate` hears when it is committed.
+    /// Proposes records as one batch, which is either committed completely or lost.
+    /// - Returns: the offset after the records. `delegate` is notified when it is committed.
     func propose(
         _ records: [MetadataRecord], version: MetadataVersion
     ) throws(QuorumRefusal) -> Offset {
@@ -247,46 +247,46 @@ final class QuorumDriver: PartitionLogObserver {
         return Offset(raft: proposal.endOffset)
     }
 
-    /// Raises kraft.version to 1, if the disks of all voters are known.
+    /// Raises kraft.version to 1, if the directory IDs of all voters are known.
     func nameDisks() {
         node?.nameDisks(now: now)
         run()
     }
 
-    /// Stops leading, in favour of the voter that has the most of the log.
+    /// Resigns as leader, in favour of the voter with the longest log.
     func resign() {
         node?.resign(now: now)
         run()
     }
 
-    /// The quorum as its leader sees it; nil where another leads.
+    /// The state of voters and observers; nil unless this node is the leader.
     var description: QuorumDescription? { node?.describeQuorum(now: now) }
 
-    /// The voters that count.
+    /// The current voters, including a change that is not committed yet.
     var voters: Quorum { node?.log.voters.quorum ?? lastVoters }
 
-    /// What the voters say of this node, those that count last or else those that may count again, as long as
-    /// it is not committed that they do not; nil where it is none of them.
+    /// This node's entry in the newest voter set that contains it, among the committed set and later ones. So
+    /// a voter whose removal is uncommitted still has an entry. Nil if it is in none of them.
     var ownEntry: Voter? {
         guard let node else { return nil }
         return node.log.quorums(notBelow: node.highWatermark).reversed().lazy
             .compactMap { [member] in $0.voter(member.replica.id) }.first
     }
 
-    /// How voters are named: 1 with their disks, 0 by number only (KIP-853).
+    /// The kraft.version: 1 if voters have directory IDs, 0 if only node IDs (KIP-853).
     var kraftVersion: Int16 { voters.records == nil ? 0 : ControlRecord.kraftVersionOfVoters }
 
-    /// The voters that were named last before `offset`.
+    /// The voter set that was in effect just before `offset`.
     func voters(before offset: Offset) -> Quorum {
         node?.log.voters(before: RaftOffset(offset)) ?? member.configuredVoters
     }
 
-    /// Whether all before `offset` is committed, as far as the node knows by now.
+    /// Whether this node knows that all records before `offset` are committed.
     func hasCommitted(_ offset: Offset) -> Bool {
         node.map { $0.highWatermark >= RaftOffset(offset) } ?? false
     }
 
-    /// A snapshot was written, of what is committed; the log may start at `start`.
+    /// Tells Raft that snapshot `id` was written, and that the log before `start` may be deleted.
     func snapshotTaken(_ id: MetadataSnapshotID, mayStartAt start: Offset) {
         node?.snapshotTaken(SnapshotID(id))
         node?.advanceLogStart(to: RaftOffset(start))
@@ -316,7 +316,7 @@ final class QuorumDriver: PartitionLogObserver {
         lost(because: error)
     }
 
-    // MARK: What is to be done
+    // MARK: Executing effects
 
     private func run() {
         if isRunning { return }
@@ -353,8 +353,8 @@ final class QuorumDriver: PartitionLogObserver {
         }
     }
 
-    /// A follower hears that something is committed before it has written it, and until then it cannot read
-    /// it.
+    /// Reports the high watermark to the delegate, capped at the written end of the log: a follower can learn
+    /// that records are committed before it has written them, and cannot read them until then.
     private func reportCommitted() {
         let offset = min(highWatermark, log.log.writtenEndOffset)
         if offset <= reportedOffset { return }
@@ -365,7 +365,8 @@ final class QuorumDriver: PartitionLogObserver {
 
     private func became(_ role: RaftRole, _ epoch: LeaderEpoch, _ leaderID: Int32?) {
         appendsAsLeader = role == .leader
-        // A follower whose leader is gone returns to it after each pre-vote that fails. That is no news.
+        // Log each epoch once at info level: a follower returns to its dead leader after each failed
+        // pre-vote.
         let isNews = (role == .leader || role == .follower) && epoch != loggedEpoch
         if isNews { loggedEpoch = epoch }
         let level: LogLevel = isNews ? .info : .debug
@@ -382,7 +383,7 @@ final class QuorumDriver: PartitionLogObserver {
         do {
             try log.quorumState.write(QuorumState(promise))
         } catch {
-            // Nothing that the node promises from now on would last: it has lost its log directory.
+            // Without a durable epoch and vote this node could vote twice, so it must leave the quorum.
             if case .io(let reason) = error { log.log.directory.fail(reason) }
             return fail(
                 because: "quorum-state cannot be written: \(error); repair the disk and restart the node")
@@ -403,7 +404,7 @@ final class QuorumDriver: PartitionLogObserver {
         }
     }
 
-    /// Changes the log. It is on stable storage when all is that the log then has.
+    /// Runs `body`, which changes the log, and completes `ticket` once the log is synced up to its new end.
     private func change(_ ticket: LogTicket, _ body: () throws(LogError) -> Void) {
         do { try body() } catch { return lost(because: error) }
         unsynced.append((ticket, endOffset))
@@ -417,7 +418,7 @@ final class QuorumDriver: PartitionLogObserver {
             switch message.body {
             case .fetchAnswer(var answer):
                 guard case .read(let from, let below) = answer.records else { break }
-                // What is appended is written with the next flush.
+                // Appended records become readable with the next flush. Hold the response until then.
                 if log.log.writtenEndOffset < Offset(raft: below) { return unread.append(message) }
                 answer.records = .batches(try log.batches(from: from, below: below))
                 message.body = .fetchAnswer(answer)
@@ -435,7 +436,7 @@ final class QuorumDriver: PartitionLogObserver {
             default: break
             }
         } catch {
-            // As if it had been lost on the way.
+            // Drop the response. Raft treats that like a message lost in the network.
             return logger.log(
                 .error, "the metadata log cannot be sent", [LogField("reason", String(describing: error))])
         }
@@ -471,9 +472,10 @@ final class QuorumDriver: PartitionLogObserver {
         }
     }
 
-    // MARK: What goes wrong
+    // MARK: Failures
 
-    /// The log is not what the node takes it for: a new one begins with what there is, once there is room.
+    /// Handles a failed log write, after which the `RaftNode` no longer matches the log. Discards the node;
+    /// `resume` builds a new one once the disk has space. A failed log directory is final.
     private func lost(because error: LogError) {
         if log.log.directory.failure != nil { return fail(because: "\(error)") }
         logger.log(.error, "records of the metadata log lost", [LogField("reason", error)])

@@ -5,20 +5,20 @@ internal import RaftConsensus
 internal import RecordFormat
 internal import SystemIO
 
-/// The metadata log as Raft sees it.
+/// The operations on the metadata log that Raft needs.
 extension MetadataLog {
-    /// What Raft has to know of a log that was just loaded, all of which is on stable storage.
+    /// Builds Raft's view of a log that was just loaded and is fully synced: offsets, epochs and voter sets.
     ///
     /// - Parameters:
-    ///   - loaded: the newest sound snapshot.
-    ///   - configured: the voters, where neither a snapshot nor the log names any.
+    ///   - loaded: the newest valid snapshot.
+    ///   - configured: the voters to use if neither the snapshot nor the log lists any.
     func view(_ loaded: LoadedMetadata, configured: Quorum) throws(MetadataLogError) -> RaftLogView {
         let start = log.logStartOffset
         var voters = [VotersAt(offset: RaftOffset(start) - 1, quorum: configured)]
         if let named = loaded.voters { voters[0].quorum = Quorum(named) }
         let (found, lastChange) = try votersInLog()
         voters += found.map { VotersAt(offset: RaftOffset($0.offset), quorum: Quorum($0.voters)) }
-        // Where only the configuration names the voters, it must name those who wrote the log.
+        // Voters that come only from the configuration must match those in the log's last leader change.
         if let lastChange, found.isEmpty, loaded.voters == nil {
             let known = lastChange.voters.map(\.id)
             if Set(known) != Set(configured.voters.map(\.key.id)) {
@@ -34,9 +34,9 @@ extension MetadataLog {
             if let id = try snapshots.list().first(where: { $0.endOffset == start }) {
                 beforeStart.epoch = RaftEpoch(id.epoch)
             } else if start > .zero, let first = log.leaderEpoch(at: start) {
-                // A crash has taken the start back to where a segment begins, and no snapshot ends there. The
-                // earliest epoch that is known stands for the one before it: whoever has less needs a
-                // snapshot, and must not be told that the logs part where this one begins.
+                // A crash has reset the log start offset to a segment boundary at which no snapshot ends, so
+                // the epoch before it is unknown. Use the first known epoch instead: a follower with a
+                // shorter log needs a snapshot, and must not be told that the logs diverge at the log start.
                 beforeStart.epoch = RaftEpoch(first)
             }
         } catch {
@@ -71,10 +71,11 @@ extension MetadataLog {
         }
     }
 
-    /// What a message takes along at most.
+    /// The maximum bytes of records or snapshot data in one Raft response.
     static let messageByteCount = 1 << 20
 
-    /// The batches from `from` on, all before `below`, that fit into a message; at least one.
+    /// Reads the batches from `from` up to `below` that fit into one response. The first may exceed the
+    /// limit.
     func batches(from: RaftOffset, below: RaftOffset) throws(MetadataLogError) -> [RaftBatch] {
         try Self.mapping(log.path) {
             var found: [RaftBatch] = []
@@ -94,7 +95,7 @@ extension MetadataLog {
         }
     }
 
-    /// A batch of the log as Raft hands it about: voters are told, the rest is bytes.
+    /// Validates a record batch and wraps it for Raft, which sees only its offsets, epoch and any voter set.
     static func raftBatch(
         _ bytes: RawSpan, _ header: RecordBatchHeader
     ) throws(MetadataBatchError) -> RaftBatch {
@@ -116,9 +117,9 @@ extension MetadataLog {
 
     // MARK: Changes
 
-    /// Appends what this node's leadership writes.
-    /// - Parameter quorum: the voters that count.
-    /// - Returns: the offset after it.
+    /// Appends a batch as the leader, first encoding it if it consists of control records.
+    /// - Parameter quorum: the current voters.
+    /// - Returns: the offset after the batch.
     func appendAsLeader(_ batch: RaftBatch, _ quorum: Quorum) throws(LogError) -> Offset {
         var bytes: [UInt8]
         switch batch.payload {
@@ -135,7 +136,7 @@ extension MetadataLog {
         return appended.lastOffset + 1
     }
 
-    /// Appends what the leader has sent.
+    /// Appends a batch that was fetched from the leader, and returns the offset after it.
     func appendAsFollower(_ batch: RaftBatch) throws(LogError) -> Offset {
         guard case .records(let bytes) = batch.payload else {
             invariantFailed("a follower is to write for a leader: \(batch)")

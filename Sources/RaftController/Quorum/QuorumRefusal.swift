@@ -5,7 +5,7 @@ internal import RaftConsensus
 enum QuorumRefusal: Error, CustomStringConvertible {
     case raft(RaftRefusal)
     case tooLarge(byteCount: Int, limit: Int)
-    /// The log cannot be written; whether the records are in it is not known.
+    /// The log cannot be written. It is unknown whether the records were appended.
     case unavailable(String)
 
     var description: String {
@@ -18,7 +18,7 @@ enum QuorumRefusal: Error, CustomStringConvertible {
 }
 
 extension CommandRefusal {
-    /// What an append that was not taken means.
+    /// Maps a failed append to the error for the client.
     init(_ error: QuorumRefusal) {
         switch error {
         case .tooLarge: self.init(.policyViolation, "the change is too large: \(error); split it")

@@ -1,10 +1,10 @@
-// `quorum-state`, beside the metadata log: what a voter has promised (KIP-595, KIP-853). JSON in one line:
+// `quorum-state`, in the metadata log's folder: a node's epoch and vote (KIP-595, KIP-853). One line of JSON:
 //
 //   field             meaning
 //   leaderId          node ID of the leader of the epoch, -1: not known
 //   leaderEpoch       the largest epoch that this node has seen
-//   votedId           to whom this node gave its vote in that epoch, -1: to nobody
-//   votedDirectoryId  that voter's directory, 22 characters of base64url
+//   votedId           the candidate that this node voted for in that epoch, -1: no vote
+//   votedDirectoryId  that candidate's directory ID, 22 characters of base64url
 //   data_version      1; version 0 has clusterId, appliedOffset and currentVoters, and no votedDirectoryId
 //
 // It has no checksum, and is replaced as a whole. It cannot be rebuilt: a voter without it could vote twice.
@@ -14,15 +14,15 @@ public import RecordFormat
 public import SystemIO
 internal import TextFormats
 
-/// What a voter has promised.
+/// The Raft state that must survive a restart: the epoch, its leader, and this node's vote.
 public struct QuorumState: Hashable, Sendable {
-    /// Nil while no leader is known in the epoch.
+    /// The leader of `leaderEpoch`; nil while none is known.
     public var leaderID: Int32?
     public var leaderEpoch: LeaderEpoch
-    /// Nil while this node has not voted in the epoch.
+    /// The candidate that this node voted for in `leaderEpoch`; nil if it has not voted.
     public var votedID: Int32?
     public var votedDirectoryID: DirectoryID?
-    /// The voters that version 0 lists; nil in version 1, where they are in the log.
+    /// The voters listed in version 0 of the file; nil in version 1, which keeps them in the log.
     public var voters: [Int32]?
 
     public init(
@@ -40,7 +40,7 @@ public struct QuorumState: Hashable, Sendable {
 /// Reads and replaces `quorum-state`.
 public struct QuorumStateFile: Sendable {
     public static let name = "quorum-state"
-    /// A good file has about 130 bytes, and 20 more for each voter of version 0.
+    /// The size limit for reading. A valid file has about 130 bytes, plus 20 for each voter in version 0.
     static let maximumByteCount = 64 << 10
     private static let nobody: Int32 = -1
     private static let remedy =
@@ -49,13 +49,14 @@ public struct QuorumStateFile: Sendable {
     public let path: String
     private let fileSystem: any FileSystem
 
-    /// - Parameter directory: the metadata log's.
+    /// Refers to the file without opening it.
+    /// - Parameter directory: the folder of the metadata log.
     public init(directory: String, _ fileSystem: any FileSystem) {
         path = LogLayout.path(directory, Self.name)
         self.fileSystem = fileSystem
     }
 
-    /// Nil when there is no file.
+    /// Reads and parses the file. Returns nil if it does not exist.
     public func read() throws(StateFileError) -> QuorumState? {
         guard
             let bytes = try AtomicFile.read(path, maximumByteCount: Self.maximumByteCount, fileSystem)
@@ -63,13 +64,13 @@ public struct QuorumStateFile: Sendable {
         return try Self.parse(bytes, path: path)
     }
 
-    /// Replaces the file, atomically. On return it is on stable storage: only then may anything leave this
-    /// node that rests on it.
+    /// Replaces the file atomically and syncs it. Messages that depend on the new state, such as a vote, may
+    /// be sent only after this returns. Otherwise a crash could make the node vote twice in one epoch.
     public func write(_ state: QuorumState) throws(StateFileError) {
         try AtomicFile.replace(path, with: Self.encode(state), fileSystem)
     }
 
-    /// The content of the file, in version 1.
+    /// Encodes `state` as the content of the file, in version 1.
     public static func encode(_ state: QuorumState) -> [UInt8] {
         var json = JSONText()
         json.object { json in
@@ -82,8 +83,8 @@ public struct QuorumStateFile: Sendable {
         return json.bytes
     }
 
-    /// Reads the content of the file.
-    /// - Parameter path: for messages.
+    /// Parses the content of the file, in version 0 or 1.
+    /// - Parameter path: the file's path, for error messages.
     public static func parse(_ bytes: [UInt8], path: String) throws(StateFileError) -> QuorumState {
         func malformed(_ reason: String) -> StateFileError {
             .malformed(path: path, line: nil, reason: "\(reason); \(remedy)")

@@ -1,4 +1,4 @@
-// RaftConsensus has its own numbers, as it knows no format. Here they become those of the log and the files.
+// Conversions between the types of RaftConsensus, which knows no file format, and those of the metadata log.
 
 internal import ClusterMetadata
 internal import RaftConsensus
@@ -74,7 +74,7 @@ extension Quorum {
         self.init(voters.map { Voter($0) })
     }
 
-    /// As a record tells them; nil where a directory is not known (kraft.version 0).
+    /// The voters as they are stored in a control record; nil if one lacks a directory ID (kraft.version 0).
     var records: [KRaftVoter]? {
         var records: [KRaftVoter] = []
         for voter in voters {
@@ -92,11 +92,11 @@ extension Quorum {
 }
 
 extension RaftBatch {
-    /// The control records of a batch that the leader writes of itself; nil for records of others.
+    /// The control records of a batch that Raft itself created; nil for a batch of metadata records.
     ///
-    /// - Parameter quorum: the voters that count.
+    /// - Parameter quorum: the current voters.
     func controlRecords(_ quorum: Quorum) -> [ControlRecord]? {
-        // Without directories, which need version 1 of LeaderChange: Kafka parses each as version 0.
+        // Omit directory IDs: they need version 1 of LeaderChange, and Kafka always parses it as version 0.
         func member(_ voter: Voter) -> QuorumVoter { QuorumVoter(id: voter.key.id) }
         let voters = (self.voters?.records).map { ControlRecord.kraftVoters($0) }
         switch payload {

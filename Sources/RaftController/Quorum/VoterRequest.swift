@@ -3,15 +3,15 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// A change of the voters that somebody has asked for, until it is through or has taken too long (KIP-853).
+/// A requested change of the voters, from its submission until it succeeds, fails or times out (KIP-853).
 ///
-/// | state | meaning | left when |
+/// | state | meaning | ends when |
 /// | --- | --- | --- |
-/// | calling | a node that is to become a voter is asked at its address what it supports | it has answered |
-/// | proposing | what passes stands against it: other changes, a voter that lacks the log | it is taken |
-/// | committing | the new voters count, but no majority of them has it in its log yet | one has |
+/// | calling | the new voter is asked for its supported versions | it responds |
+/// | proposing | retries while another change is pending or the new voter lags | Raft appends the change |
+/// | committing | the change is in effect, but not committed | a majority of the new voters has it |
 ///
-/// Changes that add nobody begin with `proposing`. Until a change is taken the voters are what they were.
+/// Changes that add no voter begin with `proposing`. The voters are unchanged until the change is appended.
 final class VoterRequest {
     private enum State { case calling, proposing, committing }
 
@@ -20,21 +20,22 @@ final class VoterRequest {
     private let waitsForCommit: Bool
     private let deadline: UInt64
     private var state: State
-    /// When to go on, in nanoseconds of the monotonic clock.
+    /// When `tick` next has work to do, in nanoseconds of the monotonic clock.
     private(set) var due: UInt64 = 0
-    /// What stands against it, for the answer after the deadline.
+    /// The current reason for the delay, which becomes the error if the request times out.
     private var obstacle: CommandRefusal
     private var completion: ((CommandRefusal?) -> Void)?
 
     var isDone: Bool { completion == nil }
 
     private static let proposalPause: UInt64 = 50_000_000
-    /// A node that has not answered by then is called again.
+    /// The nanoseconds after which the ApiVersions request to a new voter is repeated.
     private static let callPause: UInt64 = 500_000_000
 
+    /// Creates a request, which starts with the next `tick`.
     /// - Parameters:
-    ///   - milliseconds: after so long what stands against it is the answer.
-    ///   - waitsForCommit: false: it is through as soon as the new voters count.
+    ///   - milliseconds: the time-out for the whole change.
+    ///   - waitsForCommit: false reports success as soon as the change is appended.
     init(
         _ change: QuorumChange, of controller: Controller, milliseconds: Int64, waitsForCommit: Bool,
         _ completion: @escaping (CommandRefusal?) -> Void
@@ -92,7 +93,8 @@ final class VoterRequest {
         }
     }
 
-    /// A new voter is there, and says what it supports.
+    /// Handles the ApiVersions response of a new voter: proposes it if it supports the quorum's
+    /// kraft.version.
     private func heard(_ answer: APIVersionsResponse, of voter: KRaftVoter) {
         guard !isDone, case .calling = state else { return }
         let feature = answer.supportedFeatures.first { $0.name == ClusterFeature.kraftVersion.rawValue }

@@ -2,24 +2,24 @@ internal import KafkaProtocol
 internal import RaftConsensus
 internal import RecordFormat
 
-/// Where a leader listens, as itself or others have said (KIP-853): for a node that does not know the voters
-/// yet, and for a leader that has moved and could not write that into the log yet.
+/// The address of the quorum's leader, learned from Raft messages (KIP-853). It is needed by a node that does
+/// not know the voters yet, and when the leader's new address is not in the log yet.
 struct LeaderAddress {
     let id: Int32
     let epoch: LeaderEpoch
     let endpoint: VoterEndpoint
-    /// The leader has said it itself.
+    /// Whether the address came from the leader itself, not from another node.
     let isFirstHand: Bool
 
-    /// Whether `news` is to take the place of this.
+    /// Whether `news` should replace this address.
     func isOutdone(by news: LeaderAddress) -> Bool {
-        // Others may only know where it was.
+        // Within one epoch, prefer the leader's own report: other nodes may know only its old address.
         news.epoch > epoch || (news.epoch == epoch && (news.isFirstHand || !isFirstHand))
     }
 }
 
 extension LeaderAddress {
-    /// What a leader that announces itself says.
+    /// Reads the leader's address from its BeginQuorumEpoch request; nil if that has none.
     init?(_ announcement: KafkaProtocol.BeginQuorumEpochRequest) {
         guard let partition = announcement.topics.first?.partitions.first,
             let endpoint = announcement.leaderEndpoints.first
@@ -30,7 +30,7 @@ extension LeaderAddress {
             isFirstHand: true)
     }
 
-    /// What an answer says of the leader.
+    /// Reads the leader's address from a response of node `sender`; nil if that has none.
     init?(_ response: QuorumResponse, from sender: Int32) {
         guard let leader = response.leader, let endpoint = response.leaderEndpoint, leader.id == endpoint.id
         else { return nil }
@@ -42,7 +42,8 @@ extension LeaderAddress {
 }
 
 extension QuorumResponse {
-    /// Who leads; nil in a refusal that does not say it, -1 where nobody is known to.
+    /// The leader and epoch in the response; nil if it has no partition data. The ID is -1 for no known
+    /// leader.
     fileprivate var leader: (id: Int32, epoch: LeaderEpoch)? {
         switch self {
         case .vote(let body):
@@ -75,8 +76,8 @@ extension QuorumResponse {
         }
     }
 
-    /// The same, with where the leader listens.
-    /// - Parameter address: of a node that leads.
+    /// Returns the response with the leader's endpoint added, if that is known.
+    /// - Parameter address: looks up the endpoint for the leader's node ID.
     func namingLeader(_ address: (Int32) -> VoterEndpoint?) -> QuorumResponse {
         guard let id = leader?.id, let endpoint = address(id) else { return self }
         let (host, port) = (endpoint.host, endpoint.port)

@@ -3,7 +3,7 @@ public import KafkaProtocol
 internal import RaftConsensus
 public import RecordFormat
 
-/// Why a request to another member has no answer.
+/// Why a request to another quorum member got no response.
 public enum QuorumRequestFailure: Error, Sendable {
     /// The connection was lost, or could not be opened.
     case disconnected
@@ -11,36 +11,36 @@ public enum QuorumRequestFailure: Error, Sendable {
     case refused
 }
 
-/// Carries requests to the other members of the quorum.
+/// Sends requests to the other members of the quorum.
 public protocol QuorumPeers: AnyObject {
-    /// Sends a request to a node. `completion` is called on the controller's lane, once at most: with the
-    /// answer, or with the reason why there is none. Without a call Raft asks again after its time-out.
+    /// Sends a Raft request to a node. `completion` is called at most once, on the controller's lane, with
+    /// the response or the failure. If it is never called, Raft retries after its time-out.
     func send(
         _ request: QuorumRequest, to node: Int32,
         completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void)
-    /// Asks a node something else, at the address that the node is said to have. `completion` is called with
-    /// the answer, or not at all.
+    /// Sends a request that is no Raft message, such as ApiVersions, to a node at `endpoint`. `completion` is
+    /// called only if a response arrives.
     func ask<Request: RequestMessage>(
         _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint,
         completion: @escaping (Request.Response) -> Void)
 }
 
-/// Where a member of the quorum meets the others: requests of theirs come in here and are answered when Raft
-/// has answered them, requests of its own go out to `peers`. Owned by the controller's lane.
+/// The network side of a quorum member. Passes requests of other nodes to Raft and returns its responses, and
+/// sends this node's requests through `peers`. Owned by the controller's lane.
 public final class QuorumEndpoint: QuorumMessenger {
     private let wire: QuorumWire
     private unowned let driver: QuorumDriver
     private let timeSource: any TimeSource
     private let logger: Logger
     public weak var peers: (any QuorumPeers)?
-    /// Requests of others that Raft has not answered.
+    /// Requests of other nodes that wait for Raft's response.
     private var waiting: [RequestNumber: Waiting] = [:]
-    /// All that ever waited and is not known to be answered, in the order in which it came.
+    /// The deadlines of the waiting requests, in order of arrival. `expire` removes those already answered.
     private var arrivals = Backlog<(number: RequestNumber, deadlineNanoseconds: UInt64)>()
     private var lastNumber: UInt64 = 0
     private var knownLeader: LeaderAddress?
-    /// Voters that listen elsewhere than the log says, as they have told this node while nobody led who could
-    /// write it down; it holds while the log says what it said then.
+    /// New addresses that voters sent to this node while no leader could record them. An entry is valid only
+    /// while the log still has the old endpoints, `from`.
     private var movedVoters: [Int32: (from: [VoterEndpoint], to: VoterEndpoint)] = [:]
 
     private struct Waiting {
@@ -48,10 +48,10 @@ public final class QuorumEndpoint: QuorumMessenger {
         let respond: (QuorumResponse) -> Void
     }
 
-    /// Requests that Raft never answers (their node ended, or the same replica has asked again) are answered
-    /// after so long: longer than a leader holds a fetch, and a disk takes for a promise.
+    /// The time-out for requests that Raft never answers, because the `RaftNode` was discarded or the replica
+    /// sent a newer request. It is longer than a leader holds a fetch, or a write of `quorum-state` takes.
     static let patienceNanoseconds: UInt64 = 3_000_000_000
-    /// More than each node of a large cluster has under way; what comes beyond is refused.
+    /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
 
     init(wire: QuorumWire, driver: QuorumDriver, timeSource: any TimeSource, logger: Logger) {
@@ -63,7 +63,7 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     // MARK: Requests of others
 
-    /// Takes a request of another member. `respond` is called once, on this lane, now or later.
+    /// Handles a Raft request of another member. `respond` is called once, on this lane, now or later.
     public func answer(_ request: QuorumRequest, _ respond: @escaping (QuorumResponse) -> Void) {
         guard driver.takesPart else {
             return respond(QuorumWire.refusal(of: request, .brokerNotAvailable))
@@ -93,10 +93,10 @@ public final class QuorumEndpoint: QuorumMessenger {
         QuorumWire.refusal(of: request, .invalidRequest)
     }
 
-    /// When `expire` has something to do.
+    /// When `expire` must be called next, in nanoseconds of the monotonic clock.
     var nextDeadlineNanoseconds: UInt64? { arrivals.first?.deadlineNanoseconds }
 
-    /// Answers what nobody answers.
+    /// Responds with REQUEST_TIMED_OUT to the requests that Raft has not answered in time.
     func expire() {
         let now = timeSource.monotonicNanoseconds()
         while let first = arrivals.first {
@@ -111,7 +111,7 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     func send(_ message: RaftMessage) {
         if let response = wire.response(message) {
-            // A node that follows by itself knows no voter's address.
+            // Include the leader's address, because a new observer knows no voter's address.
             let named = response.namingLeader { address(ofVoter: $0) }
             waiting.removeValue(forKey: message.request)?.respond(named)
         } else if let request = wire.request(message) {
@@ -127,14 +127,14 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     // MARK: Where the leader listens
 
-    /// Where a node listens that leads the present epoch; nil for others, and where nobody has said it.
+    /// The address of node `id` if it is this node or has been reported as the current leader; else nil.
     func address(ofLeader id: Int32) -> VoterEndpoint? {
         if id == wire.nodeID { return wire.endpoints.first }
         guard let knownLeader, knownLeader.id == id, knownLeader.epoch >= driver.epoch else { return nil }
         return knownLeader.endpoint
     }
 
-    /// Where a voter listens, as far as is known.
+    /// The best known address of a voter: from Raft messages if there is one, else from the voter set.
     func address(ofVoter id: Int32) -> VoterEndpoint? {
         if let leader = address(ofLeader: id) { return leader }
         let entry = driver.voters.voter(id)
@@ -142,7 +142,7 @@ public final class QuorumEndpoint: QuorumMessenger {
         return entry?.endpoints.first
     }
 
-    /// A voter says where it is, and this node does not lead.
+    /// Remembers the new address that a voter has sent while this node is not the active controller.
     func note(_ moved: Voter) {
         guard let entry = driver.voters.voter(moved.key.id), entry.key == moved.key,
             let endpoint = moved.endpoints.first

@@ -1,7 +1,7 @@
 public import KafkaProtocol
 internal import RecordFormat
 
-/// A request between members of the quorum, as Kafka's protocol has it.
+/// A Raft request between quorum members, in Kafka's wire format.
 public enum QuorumRequest: Equatable, Sendable {
     case vote(KafkaProtocol.VoteRequest)
     case beginQuorumEpoch(KafkaProtocol.BeginQuorumEpochRequest)
@@ -9,7 +9,7 @@ public enum QuorumRequest: Equatable, Sendable {
     case fetch(KafkaProtocol.FetchRequest)
     case fetchSnapshot(KafkaProtocol.FetchSnapshotRequest)
 
-    /// The API that it is a request of.
+    /// The Kafka API of the request.
     public var apiKey: APIKey {
         switch self {
         case .vote: .vote
@@ -20,7 +20,7 @@ public enum QuorumRequest: Equatable, Sendable {
         }
     }
 
-    /// The version in which members ask: the newest.
+    /// The API version in which the request is sent: always the newest.
     public var version: Int16 {
         switch self {
         case .vote: KafkaProtocol.VoteRequest.versions.upperBound
@@ -31,9 +31,9 @@ public enum QuorumRequest: Equatable, Sendable {
         }
     }
 
-    /// Reads a request of one of these APIs; nil for one of another.
+    /// Decodes a quorum request; nil if the frame belongs to another API.
     ///
-    /// - Parameter bytes: the frame, without its length.
+    /// - Parameter bytes: the frame, without its length prefix.
     public init?(_ frame: RequestFrame, _ bytes: RawSpan) throws(ProtocolError) {
         switch frame.apiKey {
         case .vote?: self = .vote(try frame.decode(VoteRequest.self, from: bytes))
@@ -48,7 +48,7 @@ public enum QuorumRequest: Equatable, Sendable {
         }
     }
 
-    /// Writes it as a whole frame.
+    /// Writes the request as a complete frame.
     public func write(
         to writer: inout MessageWriter, correlationID: Int32, clientID: String?
     ) throws(ProtocolError) {
@@ -66,7 +66,7 @@ public enum QuorumRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to a `QuorumRequest`. Its records, if it has any, are inline.
+/// The response to a `QuorumRequest`. Any records are copied into it, and do not refer to the frame.
 public enum QuorumResponse: Equatable, Sendable {
     case vote(KafkaProtocol.VoteResponse)
     case beginQuorumEpoch(KafkaProtocol.BeginQuorumEpochResponse)
@@ -74,11 +74,11 @@ public enum QuorumResponse: Equatable, Sendable {
     case fetch(KafkaProtocol.FetchResponse)
     case fetchSnapshot(KafkaProtocol.FetchSnapshotResponse)
 
-    /// Reads the answer to `request`, which was asked in its version.
+    /// Decodes the response to `request`, in the request's version.
     ///
     /// - Parameters:
-    ///   - bytes: the frame, without its length.
-    ///   - position: where its body begins.
+    ///   - bytes: the frame, without its length prefix.
+    ///   - position: where the response body begins in `bytes`.
     public init(
         to request: QuorumRequest, decoding bytes: RawSpan, from position: Int
     ) throws(ProtocolError) {
@@ -113,7 +113,7 @@ public enum QuorumResponse: Equatable, Sendable {
         }
     }
 
-    /// Writes it as a whole frame, in the version of the request.
+    /// Writes the response as a complete frame. `version` must be that of the request.
     public func write(
         to writer: inout MessageWriter, version: Int16, correlationID: Int32
     ) throws(ProtocolError) {

@@ -5,9 +5,10 @@ internal import RaftConsensus
 internal import RecordFormat
 internal import SystemIO
 
-// Answers, on the way out and on the way in.
+// Converts responses between Raft's messages and Kafka's wire format.
 extension QuorumWire {
-    /// An answer of Raft as Kafka's; nil for a request. What it takes from the disk is read by now.
+    /// Converts a Raft response to Kafka's format; nil if `message` is a request. Its records or snapshot
+    /// bytes must already have been read from disk.
     func response(_ message: RaftMessage) -> QuorumResponse? {
         switch message.body {
         case .voteAnswer(let answer): .vote(vote(answer.header, isGranted: answer.isGranted))
@@ -94,7 +95,7 @@ extension QuorumWire {
         return FetchSnapshotResponse(topics: [.init(name: MetadataLog.topic, partitions: [partition])])
     }
 
-    /// The refusal of a request that says nothing to Raft.
+    /// Builds a response with only a top-level error code, for a request that Raft does not answer.
     static func refusal(of request: QuorumRequest, _ code: ErrorCode) -> QuorumResponse {
         switch request {
         case .vote: .vote(VoteResponse(errorCode: code))
@@ -105,11 +106,11 @@ extension QuorumWire {
         }
     }
 
-    // MARK: On the way in
+    // MARK: Incoming responses
 
-    /// What the answer to `request` says.
+    /// Converts the Kafka response to `request` into a Raft message.
     ///
-    /// - Throws: where it says nothing about the quorum, or makes no sense: as if it had been lost.
+    /// - Throws: if the response is malformed or has an error that Raft does not know. Treat it as lost then.
     func message(
         _ response: QuorumResponse, to request: RaftMessage
     ) throws(QuorumWireError) -> RaftMessage {
@@ -177,7 +178,7 @@ extension QuorumWire {
         return answer
     }
 
-    /// Whole batches one after the other, each of them checked.
+    /// Splits fetched bytes into record batches and validates each. A truncated batch is an error.
     static func batches(_ bytes: [UInt8]) throws(QuorumWireError) -> [RaftBatch] {
         var found: [RaftBatch] = []
         let all = bytes.span.bytes

@@ -3,9 +3,9 @@ internal import KafkaProtocol
 internal import RaftConsensus
 internal import RecordFormat
 
-// Requests, on the way out and on the way in.
+// Converts requests between Raft's messages and Kafka's wire format.
 extension QuorumWire {
-    /// A request of Raft as Kafka's; nil for an answer.
+    /// Converts a Raft request to Kafka's format; nil if `message` is a response.
     func request(_ message: RaftMessage) -> QuorumRequest? {
         switch message.body {
         case .vote(let body): .vote(vote(body, to: message.receiver))
@@ -89,12 +89,12 @@ extension QuorumWire {
             topics: [.init(name: MetadataLog.topic, partitions: [partition])])
     }
 
-    // MARK: On the way in
+    // MARK: Incoming requests
 
-    /// What a request says to this node.
+    /// Validates a Kafka request and converts it into a Raft message for this node.
     ///
-    /// - Parameter number: by which its answer is found again.
-    /// - Throws: what it is to be refused with.
+    /// - Parameter number: identifies the request, so that Raft's response can be matched to it.
+    /// - Throws: the error with which the request must be refused.
     func message(
         _ request: QuorumRequest, number: RequestNumber
     ) throws(QuorumWireError) -> RaftMessage {
@@ -160,7 +160,7 @@ extension QuorumWire {
         let partition = try Self.only(
             request.topics, { $0.topicID == .clusterMetadata || $0.topic == MetadataLog.topic },
             \.partitions, \.partition)
-        // The field moved with version 15.
+        // Fetch version 15 moved the replica ID into `replicaState`. The unused field is -1.
         let replica = max(request.replicaState.replicaID, request.replicaID)
         let body = RaftConsensus.FetchRequest(
             epoch: try Self.epoch(partition.currentLeaderEpoch.rawValue),

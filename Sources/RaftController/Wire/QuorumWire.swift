@@ -1,7 +1,7 @@
-// Raft's messages on Kafka's wire (KIP-595, 630, 853, 996), always about partition 0 of __cluster_metadata:
+// Raft's messages in Kafka's protocol (KIP-595, 630, 853, 996), always for partition 0 of __cluster_metadata:
 //
-//   Raft                       Kafka, in the request                      in the answer's partition
-//   sender                     replicaId, leaderId: who asks              the connection
+//   Raft                       Kafka, in the request                      in the response's partition
+//   sender                     replicaId or leaderId                      the connection
 //   receiver                   voterId                                    the connection
 //   request number             the correlation ID                         the same
 //   epoch                      replicaEpoch, leaderEpoch,                 leaderEpoch, currentLeader
@@ -20,11 +20,11 @@ internal import KafkaProtocol
 internal import RaftConsensus
 internal import RecordFormat
 
-/// Why what came over the wire is no message of Raft.
+/// Why a received request or response cannot be converted to a Raft message.
 enum QuorumWireError: Error, Hashable, CustomStringConvertible {
-    /// The request is to be answered with this.
+    /// The request is invalid, and must be refused with this error code.
     case refused(ErrorCode)
-    /// The answer has this error, which says nothing about the quorum.
+    /// The response has this error code, which Raft does not handle.
     case answered(ErrorCode)
     case malformed(String)
 
@@ -39,16 +39,16 @@ enum QuorumWireError: Error, Hashable, CustomStringConvertible {
 
 /// Translates Raft's messages to Kafka's and back, for one node.
 struct QuorumWire {
-    /// Of the node's cluster; nil while it has none: then nobody's is refused.
+    /// The ID of this node's cluster. While it is nil, requests of any cluster are accepted.
     var clusterID: String?
     var nodeID: Int32
     /// Where this node can be reached by other members.
     var endpoints: [VoterEndpoint] = []
 
     static let partition: Int32 = 0
-    /// Nobody, where the wire wants a node's ID.
+    /// The node ID that means "no node" in Kafka's protocol.
     static let nobody: Int32 = -1
-    /// The most that is asked for at once; a leader sends less.
+    /// The maximum bytes that a Fetch or FetchSnapshot request asks for. A dmq leader sends less.
     static let fetchByteCount: Int32 = 8 << 20
 
     /// The errors that Raft knows, and their codes.
@@ -62,7 +62,8 @@ struct QuorumWire {
         codes.first { $0.0 == error }?.1 ?? .none
     }
 
-    /// - Throws: for a code that says nothing about the quorum.
+    /// Converts a Kafka error code to Raft's error; nil for no error.
+    /// - Throws: for a code that Raft does not know.
     static func error(_ code: ErrorCode) throws(QuorumWireError) -> RaftError? {
         if code == .none { return nil }
         guard let known = codes.first(where: { $0.1 == code }) else { throw .answered(code) }
@@ -78,7 +79,8 @@ struct QuorumWire {
             error: error, epoch: RaftEpoch(epoch), leaderID: leaderID == nobody ? nil : leaderID)
     }
 
-    /// The one partition that a message is about.
+    /// Returns the metadata partition's entry in a message. Throws unless that is its only topic and
+    /// partition.
     static func only<Topic, Partition>(
         _ topics: [Topic], _ isMetadata: (Topic) -> Bool, _ partitions: (Topic) -> [Partition],
         _ number: (Partition) -> Int32
@@ -107,14 +109,14 @@ struct QuorumWire {
         return OffsetAndEpoch(offset: RaftOffset(offset), epoch: RaftEpoch(epoch))
     }
 
-    /// The voter that a request is meant for, which must be this node.
+    /// Returns the key of the voter that a request is addressed to. Throws if that is not this node.
     func voter(_ id: Int32, _ directory: DirectoryID) throws(QuorumWireError) -> ReplicaKey {
-        // The oldest versions do not say it.
+        // The oldest request versions have no voter ID.
         guard id == nodeID || id == Self.nobody else { throw .refused(.invalidVoterKey) }
         return Self.key(nodeID, directory)
     }
 
-    /// Refuses requests of nodes of another cluster. Those that name none may come in.
+    /// Refuses requests from another cluster. Requests without a cluster ID are accepted.
     func checkCluster(_ other: String?) throws(QuorumWireError) {
         if let other, let clusterID, other != clusterID { throw .refused(.inconsistentClusterID) }
     }
