@@ -1,16 +1,16 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Walks the headers of the batches in a segment file, reading as little as it can: a window of the file at a
-/// time, and nothing of the records of batches larger than it.
+/// Iterates over the batch headers of a segment file. Reads one window of the file at a time, and skips the
+/// records of batches that are larger than the window.
 ///
-/// Not escaping its lane: the window lies in the lane's scratch memory. Allocates nothing.
+/// Must stay on its lane, because the window is the lane's scratch buffer. Allocates nothing.
 struct BatchScanner {
     private let file: any File
     private let buffer: IOBuffer
-    /// Where the next header is read.
+    /// The file position of the next batch header.
     private(set) var position: Int64
-    /// Bytes from here on are not looked at.
+    /// The file position at which the scan stops (exclusive).
     let endPosition: Int64
     private var windowStart: Int64 = 0
     private var windowByteCount = 0
@@ -24,9 +24,9 @@ struct BatchScanner {
         self.buffer = buffer
     }
 
-    /// The header at `position`, which then moves behind its batch; nil at the end.
+    /// Returns the header at `position` and advances `position` past its batch; nil at the end.
     ///
-    /// Throws `corrupt` when there is no whole batch: the caller asks only for what has been written whole.
+    /// Throws `corrupt` for an incomplete batch, because callers scan only completely written ranges.
     mutating func next() throws(LogError) -> RecordBatchHeader? {
         guard position < endPosition else { return nil }
         let header = try header()
@@ -60,7 +60,7 @@ struct BatchScanner {
     }
 
     private mutating func fillWindow() throws(LogError) {
-        // Behind a batch that the window did not hold comes likely another: only its header is worth reading.
+        // A batch larger than the window is probably followed by another large one: read only its header.
         let wanted = lastBatchByteCount < buffer.byteCount ? buffer.byteCount : RecordBatchHeader.byteCount
         let byteCount = Int(min(Int64(min(wanted, buffer.byteCount)), endPosition - position))
         do {

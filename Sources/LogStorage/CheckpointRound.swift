@@ -2,27 +2,27 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// A checkpoint of a lane's logs that does not hold the lane up: what a recovery point relies on takes a sync
-/// or some for each log that was written to, and the files of the directories take more.
+/// A checkpoint of a lane's logs, split into steps so that the lane does not block on the disk. Each log that
+/// was written to needs one or more syncs, and the checkpoint files need further ones.
 ///
 /// | step | where | what |
 /// | --- | --- | --- |
-/// | `LogManager.beginCheckpoint` | the lane | notes recovery points, and what they rely on |
-/// | `syncLogs` | any thread | brings that to stable storage |
-/// | `LogManager.take` | the lane | hands the points on, but for logs that were cut or closed meanwhile |
-/// | `writeFiles` | any thread | replaces the files |
-/// | `LogManager.finish` | the lane | tells the logs what is written down of them |
+/// | `LogManager.beginCheckpoint` | the lane | collects recovery points, unsynced indexes, snapshots |
+/// | `syncLogs` | any thread | syncs those indexes and producer snapshots |
+/// | `LogManager.take` | the lane | records the points, except of logs truncated or closed meanwhile |
+/// | `writeFiles` | any thread | replaces the checkpoint files |
+/// | `LogManager.finish` | the lane | tells each log which offsets are checkpointed |
 ///
-/// `LogManager.checkpoint` does all of it at once. A round may be dropped after each step.
+/// `LogManager.checkpoint` runs all steps at once. A round may be dropped after any step.
 public final class CheckpointRound: @unchecked Sendable {
-    // @unchecked: belongs to whoever does the next step; the logs are touched on their lane only.
+    // @unchecked: only the thread that runs the current step uses it; logs are accessed on their lane only.
 
     fileprivate var parts: [CheckpointPart]
     fileprivate var points: [(part: CheckpointPart, point: RecoveryPoint)] = []
-    /// Of a log that could not be brought so far.
+    /// The error of a log that could not be checkpointed; `LogManager.finish` throws it.
     fileprivate var refusal: LogError?
     private let directories: [OpenedDirectory]
-    /// Without those that have failed since the round began.
+    /// The round's log directories, without those that have gone offline since it began.
     private var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
     fileprivate init(_ parts: [CheckpointPart], _ directories: [OpenedDirectory]) {
@@ -33,7 +33,7 @@ public final class CheckpointRound: @unchecked Sendable {
     /// Whether `syncLogs` has anything to do.
     public var needsSync: Bool { parts.contains(where: \.needsSync) }
 
-    /// On return what the logs rely on is on stable storage, where it could be brought there.
+    /// Syncs the logs' indexes and producer snapshots. `LogManager.take` handles any failure later.
     public func syncLogs() {
         for index in parts.indices where parts[index].needsSync { parts[index].sync() }
     }
@@ -41,21 +41,21 @@ public final class CheckpointRound: @unchecked Sendable {
     /// Whether `writeFiles` has anything to do.
     public var needsFiles: Bool { onlineDirectories.contains { $0.checkpoints.hasChanged } }
 
-    /// Writes down what `LogManager.take` has handed on, and what other lanes have.
+    /// Writes the checkpoint files, with the offsets that this lane and other lanes have recorded.
     public func writeFiles() throws(LogError) {
         for opened in onlineDirectories { try opened.checkpoints.write() }
     }
 }
 
-/// What a round has of one log.
+/// One log's share of a checkpoint round: its recovery point, and the files to sync before writing it.
 struct CheckpointPart {
     let log: PartitionLog
     fileprivate let directory: LogDirectory
-    /// Nil: nothing was changed since the log was opened.
+    /// The recovery point to checkpoint; nil if the log has not changed since it was opened.
     let recoveryPoint: Offset?
-    /// `PartitionLog.cutCount` when the part was made.
+    /// The value of `PartitionLog.cutCount` when the round began, to detect a later truncation.
     fileprivate let cutCount: Int
-    /// The active one when the part was made.
+    /// The log's active segment when the round began.
     fileprivate let segment: LogSegment
     fileprivate let offsets: MappedIndex.Unsynced?
     fileprivate let times: MappedIndex.Unsynced?
@@ -63,15 +63,15 @@ struct CheckpointPart {
     fileprivate let snapshot: SnapshotDraft?
     fileprivate var failure: IOError?
 
-    /// Producers at the log's end, to be written under another name first: should the log be cut meanwhile,
-    /// no start may find them.
+    /// A producer snapshot at the log end offset. Written under a temporary name first, so that recovery
+    /// never loads it if the log is truncated during the round.
     fileprivate struct SnapshotDraft {
         let offset: Offset
         let bytes: [UInt8]
         let path: String
         let fileSystem: any FileSystem
 
-        /// Should that fail, a start removes it.
+        /// Removes the temporary file. If that fails, the next recovery removes it.
         func discard() { try? SegmentSwap.removeIfPresent(path, fileSystem) }
     }
 
@@ -97,16 +97,16 @@ struct CheckpointPart {
         }
     }
 
-    /// Whether the log is as the part has it, but for what was appended.
+    /// Whether the log is still open and has only been appended to since the round began.
     fileprivate var isCurrent: Bool { !log.isClosed && log.cutCount == cutCount }
 }
 
 extension PartitionLog {
-    /// Nil where nothing can be written down now: the log has no record yet, or a full disk has interrupted a
-    /// cut.
+    /// Collects this log's share of a checkpoint. Returns nil if the log cannot be checkpointed now: it has
+    /// no record yet, its directory is offline, or a full disk has interrupted a truncation.
     fileprivate func beginCheckpoint() -> CheckpointPart? {
         guard directory.failure == nil, birth == nil else { return nil }
-        // What was interrupted is finished now, if there is room.
+        // Finish an interrupted truncation first, if the disk has space again.
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {
             return CheckpointPart(
@@ -130,7 +130,7 @@ extension PartitionLog {
             transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot)
     }
 
-    /// The part's syncs are done.
+    /// Applies the results of the part's finished syncs to the log, and returns the offsets to checkpoint.
     fileprivate func take(_ part: CheckpointPart) throws(LogError) -> RecoveryPoint {
         if let failure = part.failure { throw directory.writeFailed(failure) }
         if let synced = part.offsets { part.segment.openedOffsetIndex?.noteSynced(synced) }
@@ -145,7 +145,7 @@ extension PartitionLog {
 
 extension PartitionLog {
     private func take(_ snapshot: CheckpointPart.SnapshotDraft) throws(IOError) {
-        // A roll may have written a later one.
+        // A segment roll may have written a newer snapshot meanwhile.
         guard snapshotOffset ?? Offset(-1) < snapshot.offset else { return snapshot.discard() }
         try place.fileSystem.rename(snapshot.path, to: place.filePath(.producerSnapshot, snapshot.offset))
         noteSnapshot(at: snapshot.offset)
@@ -153,16 +153,16 @@ extension PartitionLog {
 }
 
 extension LogManager {
-    /// Begins a checkpoint of the logs in one log directory, or in all. Waits for nothing.
+    /// Begins a checkpoint of the logs in one log directory, or in all if `opened` is nil. Does not block.
     public func beginCheckpoint(of opened: OpenedDirectory? = nil) -> CheckpointRound {
         let chosen = logs.values.filter { opened == nil || $0.directory === opened?.directory }
         return CheckpointRound(
             chosen.compactMap { $0.beginCheckpoint() }, opened.map { [$0] } ?? store.directories)
     }
 
-    /// Hands recovery points on whose syncs are done.
-    /// - Returns: whether there are more. Now and then a log has a new leader epoch to write down, which the
-    ///   lane waits for: it returns after each of these, so that others get their turn.
+    /// Records the recovery points of a round for the checkpoint files. Called after `syncLogs`.
+    /// - Returns: true if it must be called again. Writing a log's new leader epoch blocks the lane, so the
+    ///   call returns after each such write to let other work run.
     public func take(_ round: CheckpointRound) -> Bool {
         while let part = round.parts.popLast() {
             guard part.directory.failure == nil else {
@@ -173,7 +173,8 @@ extension LogManager {
                 part.snapshot?.discard()
                 continue
             }
-            // Nothing was synced for a log that was untouched and is not any more: the next round has it.
+            // The log's first change came after the round began, so nothing was synced: wait for the next
+            // round.
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
             let hasEpochs = part.log.leaderEpochs.unwrittenFrom != nil
             do {
@@ -188,8 +189,8 @@ extension LogManager {
         return false
     }
 
-    /// The files are written. A log that has refused did not keep the others from it; the reason of one is
-    /// thrown in the end.
+    /// Tells the logs that the checkpoint files are written. An error of one log does not stop the others;
+    /// one of the errors is thrown at the end.
     public func finish(_ round: CheckpointRound) throws(LogError) {
         for (part, point) in round.points where part.isCurrent {
             do { try part.log.noteCheckpointed(point) } catch { round.refusal = error }
@@ -197,9 +198,9 @@ extension LogManager {
         if let refusal = round.refusal { throw refusal }
     }
 
-    /// Writes down what a restart need not look at again: `log.flush.offset.checkpoint.interval.ms`. Logs of
-    /// a directory that failed are left out; one that refuses does not keep the others from it, and its
-    /// reason is thrown in the end.
+    /// Checkpoints all logs, so that a restart has less to recover
+    /// (`log.flush.offset.checkpoint.interval.ms`). Skips offline directories. An error of one log does not
+    /// stop the others; it is thrown at the end.
     public func checkpoint() throws(LogError) {
         let round = beginCheckpoint()
         round.syncLogs()

@@ -2,16 +2,16 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// The files of a deleted segment, which nobody uses any more.
+/// A job that removes the files of a deleted segment that is no longer in use.
 struct FileRemoval: Sendable {
     let directory: LogDirectory
     let indexPaths: [String]
-    /// Of the log file.
+    /// The path of the segment's log file.
     let path: String
-    /// Set where the log file has gone to the pool.
+    /// Set if the log file was moved to the pool of recycled files; it is then zeroed instead of removed.
     let claim: RecycledFiles.Claim?
 
-    /// Any thread. What is gone already, with the log's directory, is no error.
+    /// Removes the files, on any thread. Missing files are no error: the whole log may have been deleted.
     func run() throws(LogError) {
         do {
             for path in indexPaths { try SegmentSwap.removeIfPresent(path, directory.fileSystem) }
@@ -34,7 +34,7 @@ struct DeletedFiles {
 
     mutating func add(_ entry: Entry) { entries.append(entry) }
 
-    /// Takes out what is due.
+    /// Removes and returns the entries whose delay has expired.
     mutating func takeDue(at milliseconds: UInt64) -> [Entry] {
         let due = entries.filter { $0.dueMilliseconds <= milliseconds }
         if !due.isEmpty { entries.removeAll { $0.dueMilliseconds <= milliseconds } }

@@ -2,13 +2,13 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The offset checkpoints of one log directory: what a restart may rely on. Any thread.
+/// The offset checkpoint files of one log directory, which recovery relies on. Thread-safe.
 ///
-/// Each file is replaced whole and durably; what changes in between is kept in memory until the next `write`,
-/// but for a recovery point that has to fall, which is written at once.
+/// Each file is replaced atomically and durably. Changes stay in memory until the next `write`, except that a
+/// lowered recovery point is written at once.
 public final class DirectoryCheckpoints: @unchecked Sendable {
     // @unchecked: mutable state is behind `state`, a lock.
-    /// What the checkpoints say of one log; nil: nothing.
+    /// The checkpointed offsets of one log. A field is nil if its file has no entry for the log.
     public struct Offsets: Sendable, Equatable {
         public var recoveryPoint: Offset?
         public var logStartOffset: Offset?
@@ -23,25 +23,25 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
 
     private struct State: Sendable {
         var offsets: [TopicPartition: Offsets]
-        /// Forgotten, but still named by files on disk.
+        /// Partitions that were removed in memory but are still listed in the files on disk.
         var unwrittenRemovals: Set<TopicPartition> = []
-        /// Recovery points that fell, counted, and how many of them are on disk. A full disk leaves the two
-        /// apart.
+        /// How often a checkpointed offset was lowered, and how many of those changes are on disk. The two
+        /// differ after a write failed on a full disk.
         var lowered = 0
         var writtenLowered = 0
-        /// Changes, counted, and how many of them all files have.
+        /// The number of changes so far, and how many of them are written to all checkpoint files.
         var version = 0
         var writtenVersion = 0
-        /// Log start offsets noted by `noteLogStart`, counted, and how many of them are on disk.
+        /// The number of calls of `noteLogStart`, and how many of those log start offsets are on disk.
         var logStarts = 0
         var writtenLogStarts = 0
     }
 
-    /// One writer of the files at a time.
+    /// Lets only one thread at a time write the checkpoint files.
     private let writing = Locked(())
 
-    /// Reads what is there; a file that cannot be understood counts as absent, with a warning: logs are then
-    /// recovered from their beginning.
+    /// Reads the checkpoint files. A malformed file is ignored with a warning; the logs are then recovered
+    /// from their beginning.
     init(directory: LogDirectory) throws(LogError) {
         self.directory = directory
         var all: [TopicPartition: Offsets] = [:]
@@ -72,15 +72,15 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         name: LogLayout.cleanerOffsetCheckpoint, field: \.firstDirtyOffset)
     private static let highWatermarks = Kind(
         name: LogLayout.highWatermarkCheckpoint, field: \.highWatermark)
-    /// In the order in which they are written: what lies below a recovery point is not read again, and may
-    /// have been derived without what lies below the log start of the same time.
+    /// The checkpoint files in write order. Log start offsets precede recovery points: state below a recovery
+    /// point is not rebuilt after a crash, and may have been derived without the records below the log start.
     private static let kinds = [logStarts, recoveryPoints, highWatermarks, cleanerOffsets]
 
     public subscript(partition: TopicPartition) -> Offsets {
         state.withLock { $0.offsets[partition] ?? Offsets() }
     }
 
-    /// Notes offsets for the next `write`.
+    /// Changes a partition's offsets in memory; the next `write` stores them.
     public func update(_ partition: TopicPartition, _ change: (inout Offsets) -> Void) {
         state.withLock { state in
             var offsets = state.offsets[partition] ?? Offsets()
@@ -91,7 +91,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// Forgets a partition that was deleted or has moved away. The files do with the next `write`.
+    /// Removes the offsets of a deleted or moved partition from memory; the next `write` updates the files.
     public func remove(_ partition: TopicPartition) {
         state.withLock { state in
             guard state.offsets.removeValue(forKey: partition) != nil else { return }
@@ -100,8 +100,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// Forgets what is known of a partition of that name. On return no file names it: offsets of another log,
-    /// which had the name before, must not be believed by the next start.
+    /// Removes a partition's offsets from memory and from the files. Otherwise recovery could apply the
+    /// offsets of an earlier log to a new log of the same name.
     func removeDurably(_ partition: TopicPartition) throws(LogError) {
         remove(partition)
         let mustWrite = state.withLock { $0.unwrittenRemovals.contains(partition) }
@@ -111,7 +111,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
     /// Whether `write` has anything to do.
     var hasChanged: Bool { state.withLock { $0.version != $0.writtenVersion } }
 
-    /// Writes all files, if anything has changed. On return what was noted is durable.
+    /// Writes all checkpoint files if any offset has changed. On return the offsets are durable.
     public func write() throws(LogError) {
         let (removals, version, written) = state.withLock {
             ($0.unwrittenRemovals, $0.version, $0.writtenVersion)
@@ -124,9 +124,9 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// Makes sure that neither a recovery point, a cleaner offset nor a high watermark of `partition` above
-    /// `offset` is on disk, at once: offsets from there on are given again, to records that neither recovery
-    /// nor compaction has seen, and that other replicas may not have.
+    /// Lowers the partition's recovery point, cleaner offset and high watermark to at most `offset`, durably.
+    /// After a truncation the offsets from there on are reused for records that are not yet synced, compacted
+    /// or replicated.
     public func lowerRecoveryPoint(of partition: TopicPartition, to offset: Offset) throws(LogError) {
         let (lowered, mustWrite) = state.withLock { state in
             for field in [\Offsets.firstDirtyOffset, \.recoveryPoint, \.highWatermark] {
@@ -142,14 +142,14 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         state.withLock { $0.writtenLowered = max($0.writtenLowered, lowered) }
     }
 
-    /// Writes down at once that the log of `partition` starts at `offset`.
+    /// Sets the partition's log start offset and writes its checkpoint file at once.
     func writeLogStart(of partition: TopicPartition, at offset: Offset) throws(LogError) {
         update(partition) { $0.logStartOffset = offset }
         try write([Self.logStarts])
     }
 
-    /// Notes that the log of `partition` starts at `offset`. Waits for nothing.
-    /// - Returns: the number to call `writeLogStarts` with.
+    /// Sets the partition's log start offset in memory. Does not block.
+    /// - Returns: a sequence number to pass to `writeLogStarts`.
     func noteLogStart(of partition: TopicPartition, at offset: Offset) -> Int {
         update(partition) { $0.logStartOffset = offset }
         return state.withLock { state in
@@ -158,13 +158,14 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// On return the log start offsets noted up to this number are durable. Threads that come while the file
+    /// Makes the log start offsets up to sequence number `number` durable. Threads that call while the file
     /// is being written share the next write.
     func writeLogStarts(upTo number: Int) throws(LogError) {
         try write([Self.logStarts]) { state in state.writtenLogStarts >= number }
     }
 
-    /// - Parameter isDone: whether another thread has written meanwhile what this call is for.
+    /// Replaces the checkpoint files of `kinds`.
+    /// - Parameter isDone: returns true if another thread has written the caller's change meanwhile.
     private func write(
         _ kinds: [Kind], unless isDone: @Sendable (State) -> Bool = { _ in false }
     ) throws(LogError) {

@@ -1,14 +1,13 @@
 public import Base
 
-/// Spreads the reading and writing of work in the background over time, so that it leaves the disk to others
-/// (`log.cleaner.io.max.bytes.per.second`, `replica.alter.log.dirs.io.max.bytes.per.second`). Any thread;
-/// shared by all that do such work.
+/// Limits the disk bandwidth of background work (`log.cleaner.io.max.bytes.per.second`,
+/// `replica.alter.log.dirs.io.max.bytes.per.second`). Thread-safe; shared by all threads that do such work.
 ///
-/// Bytes are paid for after they are admitted: each admission waits until all before it are paid. So within
-/// any stretch of time no more passes than the rate allows, and one admission.
+/// Each call of `admit` delays the next one by the time that its bytes take at the configured rate. So in any
+/// interval the rate is exceeded by at most the bytes of one call.
 public final class DiskThrottle: Sendable {
     private struct State: Sendable {
-        /// When everything admitted so far will be paid, in monotonic nanoseconds.
+        /// The earliest time of the next admission, in monotonic nanoseconds.
         var paidNanoseconds: UInt64 = 0
         var bytesPerSecond: Double?
     }
@@ -16,9 +15,9 @@ public final class DiskThrottle: Sendable {
     private let timeSource: any TimeSource
     private let wait: @Sendable (_ nanoseconds: UInt64) -> Void
     private let state: Locked<State>
-    /// The rate may change meanwhile.
+    /// The longest single wait, in nanoseconds, so that a waiting thread notices a change of the rate.
     private static let longestWait: UInt64 = 1_000_000_000
-    /// What one admission is paid with at most, however slow the rate.
+    /// The longest delay that one admission can cause, however low the rate: one hour, in nanoseconds.
     private static let highestCost = 3.6e12
 
     /// - Parameters:
@@ -36,11 +35,11 @@ public final class DiskThrottle: Sendable {
         self.wait = wait
     }
 
-    /// In bytes; nil: without limit.
+    /// The current rate limit; nil if there is none.
     public var bytesPerSecond: Double? { state.withLock { $0.bytesPerSecond } }
 
-    /// What passes a second from now on; nil: without limit. What is paid for already stays so, but for the
-    /// time that a much slower rate has made it wait for.
+    /// Changes the rate limit; nil removes it. Cancels the delay that is left from the old rate, which may
+    /// have been much lower.
     public func setRate(_ bytesPerSecond: Double?) {
         state.withLock { state in
             guard state.bytesPerSecond != bytesPerSecond else { return }
@@ -49,8 +48,7 @@ public final class DiskThrottle: Sendable {
         }
     }
 
-    /// Returns when `byteCount` bytes may be read or written, or `isCancelled` says that nobody wants them
-    /// any more.
+    /// Blocks until `byteCount` bytes may be read or written, or until `isCancelled` returns true.
     public func admit(_ byteCount: Int, unless isCancelled: () -> Bool) {
         while !isCancelled() {
             let now = timeSource.monotonicNanoseconds()

@@ -1,11 +1,11 @@
 internal import RecordFormat
 
-/// Where a file is that is not kept open: of a log's files in the log's directory, whatever that is called by
-/// now.
+/// The location of a file that is reopened on demand. The path of a log's file is computed on each use, so it
+/// stays right when the log's directory is renamed.
 enum FilePlace {
     case fixed(String)
     case log(LogPlace, LogFileKind, Offset)
-    /// The offset index that waits for its name; see `LogSegment.createIndexes`.
+    /// An offset index that has a temporary name while it is rebuilt; see `LogSegment.createIndexes`.
     case provisional(LogPlace, Offset)
 
     var path: String {
@@ -13,7 +13,7 @@ enum FilePlace {
         case .fixed(let path): path
         case .log(let place, let kind, let baseOffset): place.filePath(kind, baseOffset)
         case .provisional(let place, let baseOffset):
-            // Not the name that compaction, which may be at this segment, uses.
+            // Not the `.cleaned` suffix: compaction may be working on this segment at the same time.
             place.filePath(.offsetIndex, baseOffset) + LogLayout.temporarySuffix
         }
     }

@@ -2,17 +2,17 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// What becomes of a partition's directory that is found at start.
+/// How to treat a partition directory that is found at startup.
 public enum FoundLogChoice: Sendable {
-    /// It is opened. The ID is written into it where it does not say which topic it is of.
+    /// Open the log. The topic ID is written to `partition.metadata` if the directory has none.
     case open(LogConfiguration, TopicID?)
-    /// It is left alone: somebody else opens it.
+    /// Skip the directory, because another component opens it.
     case leave
-    /// Nobody knows it, or it is of another topic: it is renamed with the suffix `-stray`, and kept.
+    /// Rename the directory with the suffix `-stray` and keep it: its partition or topic ID is unknown.
     case setAside(reason: String)
 }
 
-/// A partition's directory.
+/// A partition directory that was found in a log directory.
 struct FoundLog: Sendable {
     let partition: TopicPartition
     let path: String
@@ -20,7 +20,7 @@ struct FoundLog: Sendable {
 }
 
 extension LogStore {
-    /// The working directory that holds a log of `partition`, nil when none does.
+    /// The online log directory that holds a log of `partition`, or nil if there is none.
     public func directory(holding partition: TopicPartition) -> OpenedDirectory? {
         onlineDirectories.first { opened in
             let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
@@ -33,8 +33,8 @@ extension LogStore {
         }
     }
 
-    /// For a partition that is to have a log: says which topic a directory that is there is of, as far as it
-    /// says so itself. One of another topic is set aside.
+    /// Reads `partition.metadata` of an existing directory before a new log reuses it. If the topic ID
+    /// differs from `topicID`, renames the directory to `-stray` and returns nil.
     func takeUp(_ found: FoundLog, for topicID: TopicID?) throws -> PartitionMetadata? {
         let metadata = try PartitionMetadata.read(ofLog: found.path, found.opened.directory.fileSystem)
         guard let metadata, let topicID, metadata.topicID != topicID else { return metadata }
@@ -43,7 +43,7 @@ extension LogStore {
         return nil
     }
 
-    /// Reads a found log, whose syncs are left to be done, or sets it aside, as `choosing` says.
+    /// Recovers, skips or sets aside a found log, as `choosing` decides. The caller must sync the result.
     func recover(
         _ found: FoundLog, _ choosing: (TopicPartition, TopicID?) -> FoundLogChoice,
         _ newID: () -> UniqueID, _ context: ScanContext
@@ -67,7 +67,7 @@ extension LogStore {
         }
     }
 
-    /// Renames a directory so that nobody takes it for a partition's. Durable on return.
+    /// Renames a partition directory to `-stray`, so that it is not opened as a log again. Durable on return.
     func setAside(_ found: FoundLog, _ reason: String, _ id: UniqueID) throws(IOError) {
         let directory = found.opened.directory
         let name = LogLayout.directoryName(found.partition, .stray, id: (id.high, id.low))

@@ -2,28 +2,28 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Told about the progress of a log's appends, on the lane.
+/// Receives the progress of a log's appends from `GroupCommit`, on the log's lane.
 protocol GroupCommitOwner: AnyObject {
     /// `writtenEndOffset` or `syncedEndOffset` grew.
     func groupCommitAdvanced()
-    /// What was appended behind `writtenEndOffset` is not in the log and never will be.
+    /// A write or sync failed. Appends from `writtenEndOffset` on are lost.
     func groupCommitFailed(_ error: IOError)
-    /// Something waits for `flush`.
+    /// Appends or a sync request are pending, so the owner must call `flush`.
     func groupCommitNeedsFlush()
 }
 
-/// The way of appended bytes to the disk: collects what is appended during a turn of the lane, writes it with
-/// one call, and lets everything that waits for durability share one fdatasync.
+/// Group commit for one log: collects the appends of one turn of the lane, writes them with one call, and
+/// lets all appends that need durability share one fdatasync.
 ///
-/// Three ends of the log, each at most the one before:
+/// The log has three end offsets, each at most the one above:
 ///
 ///     queued   the next offset to be assigned; bytes may still be in memory only
 ///     written  readers see everything before it (page cache)
 ///     synced   survives a power cut
 ///
-/// At most one queued write and one sync of the active segment are in flight; what comes meanwhile joins the
-/// next. Syncs of rolled segments run beside; `synced` passes the end of a segment only after that segment's
-/// own sync.
+/// At most one queued write and one sync of the active segment are in flight; later appends join the next
+/// one. Rolled segments are synced concurrently; `synced` passes the end of a segment only after that
+/// segment's own sync.
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
@@ -33,26 +33,28 @@ final class GroupCommit: AppendCompletionHandler {
     private var file: any File
     private(set) var pendingPosition: Int64
     private var pending: [BufferSlice] = []
-    /// What the write in flight writes: trades places with `pending`, so that neither is ever made anew.
+    /// The buffers of the write in flight. Swapped with `pending`, so that neither array is reallocated.
     private var inFlight: [BufferSlice] = []
     private(set) var pendingByteCount = 0
-    /// Something that was appended and is not synced has been promised durability.
+    /// Whether an unsynced append needs a sync that has not been started yet.
     private var wantsSync = false
-    /// While that sync is wanted: all that want it have allowed to delay it.
+    /// Whether all appends that wait for the next sync allow it to be delayed. Valid while `wantsSync` is
+    /// set.
     private(set) var mayDelaySync = false
     private var isFlushNoted = false
-    /// Bytes were written between two flushes, which the owner has not been told.
+    /// Whether `writtenEndOffset` has advanced without the owner being notified yet.
     private var hasNews = false
-    /// Why that failed. Told with the next flush as well: who appends right now does not know its offset yet.
+    /// The error of a write between two flushes. Reported by the next flush, because the caller of the
+    /// current append does not know its offset yet.
     private var earlyFailure: IOError?
 
-    /// Nil once the log is not used any more. The queue holds us as long as it has requests of ours: holding
-    /// it too then would keep both, and every file and buffer of theirs, for ever.
+    /// The append queue; nil after `abandon`. The queue retains this object while it has requests in flight,
+    /// so keeping the reference would leak both, with their files and buffers.
     private var queue: (any AppendQueue)?
     private let road: AppendMethod
     private let owner: any GroupCommitOwner
 
-    /// A write in flight (queued road only) and where it ends.
+    /// The write in flight and its end offset. Only used with `AppendMethod.queued`.
     private var writeInFlight: (token: CompletionToken, endOffset: Offset, byteCount: Int)?
     /// Syncs in flight, oldest first.
     private var tickets: [SyncTicket] = []
@@ -61,11 +63,11 @@ final class GroupCommit: AppendCompletionHandler {
             if activeSyncIsInFlight != oldValue { wave.count += activeSyncIsInFlight ? 1 : -1 }
         }
     }
-    /// Counts that sync among the others of its lane and disk.
+    /// Counts the syncs in flight of all logs on this lane and in this log directory.
     let wave: SyncWave
     private var nextToken: UInt64 = 0
     private var failure: IOError?
-    /// Somebody waited for a sync when the failure came.
+    /// Whether a sync was requested or in flight when the failure occurred; `reset` then requests another.
     private var owesSync = false
 
     private struct SyncTicket {
@@ -76,10 +78,10 @@ final class GroupCommit: AppendCompletionHandler {
         var isDone = false
     }
 
-    /// A turn's appends are written early when they reach this: more would hold memory, and leave the
-    /// processor's cache before they are copied.
+    /// Pending appends are written before the end of the turn when they reach this size. More would hold
+    /// memory, and drop out of the CPU cache before they are copied.
     static let flushByteCount = 1 << 20
-    /// As above, for many small appends; below the kernel's limit of 1,024 pieces a call.
+    /// The number of pending appends that forces an early write; below the kernel's limit of 1,024 iovecs.
     static let flushSliceCount = 512
 
     init(
@@ -97,36 +99,36 @@ final class GroupCommit: AppendCompletionHandler {
         self.owner = owner
     }
 
-    /// With the first append: of thousands of logs most are idle.
+    /// Reserves array capacity at the first append instead of in `init`, because most logs are idle.
     private func reserveRoom() {
         pending.reserveCapacity(Self.flushSliceCount)
         if road == .queued { inFlight.reserveCapacity(Self.flushSliceCount) }
         tickets.reserveCapacity(8)
     }
 
-    /// What may be written down as the recovery point: like `syncedEndOffset`, but within a segment until
-    /// that segment's end, its final size included, is durable.
+    /// The offset that may be checkpointed as the recovery point: `syncedEndOffset`, but kept inside a rolled
+    /// segment until that segment, including its final file size, is durable.
     var recoveryPoint: Offset {
         guard let unfinished = tickets.first(where: { !$0.isActiveSegment }) else { return syncedEndOffset }
         return min(syncedEndOffset, unfinished.endOffset - 1)
     }
 
-    /// Appends were lost, and `reset` has to say where the log goes on.
+    /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }
 
     var isIdle: Bool { pending.isEmpty && writeInFlight == nil && tickets.isEmpty }
 
-    /// Takes over `slice`, whose offsets are assigned, behind everything before it.
+    /// Queues `slice`, whose offsets are already assigned, after all earlier appends.
     ///
-    /// On return it is queued. It is written after the next `flush` (at once on the direct road), synced some
-    /// completions later when `durably`.
+    /// The next `flush` writes it (synchronously with `AppendMethod.direct`). If `durably` is set, a sync
+    /// follows asynchronously.
     func append(_ slice: BufferSlice, endOffset: Offset, durably: Bool, mayDelay: Bool = false) {
         if pending.capacity == 0 { reserveRoom() }
         pending.append(slice)
         pendingByteCount += slice.byteCount
         queuedEndOffset = endOffset
         if durably { wantSync(mayDelay: mayDelay) }
-        // The sync is left to the flush: the whole turn shares it.
+        // Only write here; `flush` starts the sync, so that all appends of the turn share it.
         if road == .direct, pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount {
             writeEarly()
         }
@@ -142,7 +144,7 @@ final class GroupCommit: AppendCompletionHandler {
         }
     }
 
-    /// Asks for everything written so far to be synced.
+    /// Requests a sync of all appends so far; it starts with the next `flush`.
     func requestSync() {
         guard syncedEndOffset < queuedEndOffset else { return }
         wantSync(mayDelay: false)
@@ -160,11 +162,11 @@ final class GroupCommit: AppendCompletionHandler {
         owner.groupCommitNeedsFlush()
     }
 
-    /// Writes (direct road) or hands to the queue (queued road) what is pending, and asks for a sync where
-    /// one is owed.
+    /// Writes the pending appends (`AppendMethod.direct`) or submits them to the queue
+    /// (`AppendMethod.queued`), and starts a sync if one was requested.
     ///
-    /// - Parameter holdsSync: on the direct road, no sync of the active segment begins.
-    /// - Returns: whether one would have: then another flush has to follow, though nobody asks for it.
+    /// - Parameter holdsSync: with the direct method, postpones the sync of the active segment.
+    /// - Returns: true if a sync was postponed. The caller must then flush again without being notified.
     @discardableResult
     func flush(holdsSync: Bool = false) -> Bool {
         isFlushNoted = false
@@ -177,7 +179,8 @@ final class GroupCommit: AppendCompletionHandler {
         }
     }
 
-    /// - Returns: whether a sync is left to the next flush.
+    /// Writes the pending appends on the lane's thread.
+    /// - Returns: whether a sync was postponed to the next flush.
     private func flushDirectly(_ queue: any AppendQueue, _ holdsSync: Bool) -> Bool {
         do throws(IOError) {
             if let earlyFailure { throw earlyFailure }
@@ -195,7 +198,7 @@ final class GroupCommit: AppendCompletionHandler {
         return isHeld
     }
 
-    /// Whether there is a sync to begin.
+    /// Whether a sync of the active segment is requested and can start now.
     private var canSync: Bool { wantsSync && !activeSyncIsInFlight && syncedEndOffset < writtenEndOffset }
 
     private func writePending() throws(IOError) {
@@ -212,7 +215,7 @@ final class GroupCommit: AppendCompletionHandler {
         pendingByteCount = 0
     }
 
-    /// One sync for all that is written, unless one is in flight: then another follows it.
+    /// Starts one sync for all written appends. If a sync is in flight, the next one starts after it.
     private func syncActiveSegment(_ queue: any AppendQueue) {
         guard wantsSync, !activeSyncIsInFlight else { return }
         wantsSync = false
@@ -224,8 +227,7 @@ final class GroupCommit: AppendCompletionHandler {
     private func flushThroughQueue(_ queue: any AppendQueue) {
         guard writeInFlight == nil else { return }
         if pending.isEmpty { return syncActiveSegment(queue) }
-        // While a sync of earlier bytes is in flight, the new bytes wait for it: that is what forms the
-        // group.
+        // New appends wait for the sync in flight, so that they accumulate and share the next write and sync.
         guard !activeSyncIsInFlight else { return }
         let durably = wantsSync
         wantsSync = false
@@ -257,8 +259,7 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure error: IOError?) {
-        // Completions of requests made before a failure and the truncation that followed name nothing any
-        // more.
+        // Ignore completions of requests from before a failure and its truncation: their tokens are stale.
         let isCurrent = writeInFlight?.token == token || ticketIndex(token) != nil
         guard isCurrent, failure == nil else { return }
         if let error { return fail(error) }
@@ -276,8 +277,8 @@ final class GroupCommit: AppendCompletionHandler {
         if !pending.isEmpty || wantsSync { noteFlush() }
     }
 
-    /// Not `firstIndex(where:)`, which allocates in a debug build, as other functions of collections do:
-    /// tests hold appends to allocating nothing there too.
+    /// The index in `tickets` of the sync with `token`. A plain loop, because `firstIndex(where:)` allocates
+    /// in debug builds, where tests also check that appends do not allocate.
     private func ticketIndex(_ token: CompletionToken) -> Int? {
         var index = 0
         while index < tickets.count {
@@ -292,7 +293,7 @@ final class GroupCommit: AppendCompletionHandler {
         tickets[index].isDone = true
         wave.noteSync(since: tickets[index].start)
         if tickets[index].isActiveSegment { activeSyncIsInFlight = false }
-        // Few are in flight: one, and those of rolled segments.
+        // Removing from the front is cheap: there is one ticket for the active segment and one per roll.
         while !tickets.isEmpty, tickets[0].isDone {
             syncedEndOffset = max(syncedEndOffset, min(tickets[0].endOffset, writtenEndOffset))
             tickets.remove(at: 0)
@@ -313,7 +314,7 @@ final class GroupCommit: AppendCompletionHandler {
         owner.groupCommitFailed(error)
     }
 
-    /// Waits until everything queued is written. Throws what failed meanwhile.
+    /// Waits until all queued appends are written. Throws if a write or sync has failed.
     func drainWrites() throws(IOError) {
         while failure == nil, !pending.isEmpty || writeInFlight != nil {
             flush()
@@ -323,23 +324,23 @@ final class GroupCommit: AppendCompletionHandler {
         if let failure { throw failure }
     }
 
-    /// Waits until everything queued is written and every sync in flight has ended. Throws what failed
-    /// meanwhile.
+    /// Waits until all queued appends are written and no sync is in flight. Throws if a write or sync has
+    /// failed.
     func drain() throws(IOError) {
         try drainWrites()
         while failure == nil, !tickets.isEmpty { queue?.poll(waitNanoseconds: nil) }
         if let failure { throw failure }
     }
 
-    /// Continues with another segment's file. Nothing may be pending or in flight but syncs of rolled
-    /// segments.
+    /// Directs further appends to another segment's file. Only syncs of rolled segments may be in flight, and
+    /// no append may be pending.
     ///
-    /// - Parameter rolledFile: the segment so far, synced in the background; the log's synced end waits for
-    ///   it.
+    /// - Parameter rolledFile: the previous segment's file. It is synced in the background, and
+    ///   `syncedEndOffset` waits for that sync.
     func switchFile(to file: any File, position: Int64, rolledFile: (any File)?) {
         invariant(
             pending.isEmpty && writeInFlight == nil, "switching files with \(pendingByteCount) bytes pending")
-        // Also when all its batches are synced: what was allocated ahead has just been cut off.
+        // Sync even if all batches are synced: the file's preallocated space has just been truncated.
         if let rolledFile {
             queue?.sync(rolledFile, addTicket(endOffset: writtenEndOffset, isActiveSegment: false), self)
         }
@@ -357,7 +358,7 @@ final class GroupCommit: AppendCompletionHandler {
         queuedEndOffset = endOffset
         writtenEndOffset = endOffset
         self.syncedEndOffset = min(syncedEndOffset ?? self.syncedEndOffset, endOffset)
-        // Whoever waited for a sync of what is still here when an append was lost gets another.
+        // If a failure dropped a sync request, request it again for the appends that remain in the log.
         wantsSync = owesSync
         mayDelaySync = false
         owesSync = false
@@ -365,8 +366,8 @@ final class GroupCommit: AppendCompletionHandler {
         if wantsSync { noteFlush() }
     }
 
-    /// The log is not used any more: nothing more is written, asked for or told. Requests in flight end
-    /// unheard.
+    /// Stops all writes, syncs and notifications because the log is no longer used. Completions of requests
+    /// in flight are ignored.
     func abandon() {
         queue = nil
         writeInFlight = nil
@@ -378,7 +379,7 @@ final class GroupCommit: AppendCompletionHandler {
         wantsSync = false
     }
 
-    /// Everything up to `offset` was synced by other means.
+    /// Advances `syncedEndOffset` to `offset` after the caller has synced the file itself.
     func noteSynced(through offset: Offset) {
         syncedEndOffset = max(syncedEndOffset, min(offset, writtenEndOffset))
     }

@@ -1,27 +1,27 @@
 public import RecordFormat
 
-/// What an acknowledged append survives (`dmq.ack.durability`).
+/// The kind of failure that an acknowledged append survives (`dmq.ack.durability`).
 public enum AckDurability: String, Sendable, CaseIterable {
-    /// A power cut: acknowledged means synced.
+    /// Appends are acknowledged after the sync, so they survive a power failure.
     case synced
-    /// The end of the process: acknowledged means written to the page cache, as in Kafka by default.
+    /// Appends are acknowledged once in the page cache (Kafka's default), so they survive a process crash.
     case pageCache = "page-cache"
 }
 
-/// How closely the records in a client's batch are looked at (`dmq.record.validation`), beyond the checksum
-/// and the header.
+/// How thoroughly the records in a client's batch are validated (`dmq.record.validation`), in addition to the
+/// checksum and the header.
 public enum RecordValidation: String, Sendable, CaseIterable {
-    /// Not at all: what a producer wrote is stored.
+    /// Records are not validated; they are stored as the producer sent them.
     case none
-    /// The framing of every record, where the batch is not compressed: about 11 ns a record. Compressed
-    /// batches are not opened.
+    /// Validates the framing of every record in uncompressed batches, at about 11 ns per record. Compressed
+    /// batches are not decompressed.
     case uncompressed
-    /// The framing of every record, decompressing where needed, as Kafka does; costs what decompressing
-    /// costs.
+    /// Validates the framing of every record, as Kafka does. Compressed batches must be decompressed for
+    /// this.
     case all
 }
 
-/// How clients' batches are stored where that is not as they were sent (`compression.type`).
+/// The codec and level with which the broker recompresses clients' batches (`compression.type`).
 public struct StoredCompression: Sendable, Equatable {
     public var codec: CompressionCodec
     /// One of the codec's levels (`compression.gzip.level` and so on); nil: Kafka's default.
@@ -42,8 +42,8 @@ public struct CleanupPolicy: OptionSet, Sendable {
     public static let compact = CleanupPolicy(rawValue: 2)
 }
 
-/// The settings of one log: Kafka's topic settings under their names, with dmq's defaults. Times in
-/// milliseconds, -1 means without limit where the comment says so. May be exchanged while the log is open.
+/// The settings of one log: Kafka's topic settings, with dmq's defaults. Times are in milliseconds; -1 means
+/// unlimited where noted. May be replaced while the log is open.
 public struct LogConfiguration: Sendable, Equatable {
     /// `segment.bytes`: a segment is rolled before it would pass this.
     public var segmentByteCount = 1 << 30
@@ -51,7 +51,7 @@ public struct LogConfiguration: Sendable, Equatable {
     public var segmentMilliseconds: Int64 = 7 * 24 * 3_600_000
     /// `segment.jitter.ms`: up to this much is taken off `segment.ms`, at random per segment.
     public var segmentJitterMilliseconds: Int64 = 0
-    /// `index.interval.bytes`: an index entry at most every so many bytes of log.
+    /// `index.interval.bytes`: the minimum number of log bytes between two index entries.
     public var indexIntervalByteCount = 4096
     /// `segment.index.bytes`: an index is full at this size, and its segment rolled.
     public var segmentIndexByteCount = 10 << 20
@@ -69,7 +69,7 @@ public struct LogConfiguration: Sendable, Equatable {
     public var timestampAfterMaximumMilliseconds: Int64 = 3_600_000
     /// `cleanup.policy`.
     public var cleanupPolicy: CleanupPolicy = .delete
-    /// `min.cleanable.dirty.ratio`: the share of uncleaned bytes from which on a log is compacted.
+    /// `min.cleanable.dirty.ratio`: a log is compacted once this share of its bytes is uncleaned.
     public var minimumCleanableDirtyRatio = 0.5
     /// `min.compaction.lag.ms`: records younger than this are not compacted.
     public var minimumCompactionLagMilliseconds: Int64 = 0
@@ -79,29 +79,30 @@ public struct LogConfiguration: Sendable, Equatable {
     public var deleteRetentionMilliseconds: Int64 = 24 * 3_600_000
     /// `file.delete.delay.ms`: how long a deleted segment's files stay, renamed.
     public var fileDeleteDelayMilliseconds: Int64 = 60_000
-    /// `producer.id.expiration.ms`.
+    /// `producer.id.expiration.ms`: how long the state of an idle producer is kept.
     public var producerIDExpirationMilliseconds: Int64 = 24 * 3_600_000
-    /// `dmq.ack.durability`.
+    /// `dmq.ack.durability`: whether appends are acknowledged after the sync or after the write.
     public var durability = AckDurability.synced
-    /// `dmq.record.validation`. A compacted log always looks at all records: each needs a key.
+    /// `dmq.record.validation`. A compacted log always validates all records, because each needs a key.
     public var recordValidation = RecordValidation.uncompressed
-    /// `compression.type`; nil: as the producer sent them. Batches of that codec stay as they are.
+    /// `compression.type`; nil keeps the producer's codec. Batches that already use the codec are unchanged.
     public var compression: StoredCompression?
-    /// `flush.messages`: a sync is asked for when so many records are not on stable storage.
+    /// `flush.messages`: a sync is requested when this many records are unsynced.
     public var flushRecordCount = Int64.max
-    /// `flush.ms`: and when one has not been for so long; see `LogManager.flushOverdue`.
+    /// `flush.ms`: a sync is requested when a record has been unsynced this long; see
+    /// `LogManager.flushOverdue`.
     public var flushMilliseconds = Int64.max
-    /// `dmq.segment.preallocate`: blocks are allocated ahead of the writes. Appends then meet a full disk
-    /// before they have an offset, and neither write nor sync has to allocate.
+    /// `dmq.segment.preallocate`: allocates blocks ahead of the writes. A full disk is then detected before
+    /// offsets are assigned, and neither write nor sync has to allocate.
     public var preallocatesSegments = true
-    /// Whether the log is appended to also where its volume has less room than `dmq.disk.reserve.bytes`: the
-    /// cluster's metadata, without which nobody could delete anything.
+    /// Whether appends are accepted even when free space is below `dmq.disk.reserve.bytes`. Set for the
+    /// metadata log, because deleting topics to free space needs it.
     public var usesReserve = false
 
     public init() {}
 
-    /// How old the first record of an active segment gets. Compaction cannot touch the active segment, so
-    /// that one with a record that has to be compacted must not stay active.
+    /// The age at which the active segment is rolled. For a compacted log it is at most
+    /// `max.compaction.lag.ms`, because compaction skips the active segment.
     var effectiveSegmentMilliseconds: Int64 {
         guard cleanupPolicy.contains(.compact), maximumCompactionLagMilliseconds > 0 else {
             return segmentMilliseconds

@@ -2,11 +2,11 @@ public import Base
 internal import Synchronization
 public import SystemIO
 
-/// One entry of `log.dirs`: a disk's worth of logs, which fails as a whole.
+/// One entry of `log.dirs`, usually one disk. All its logs fail together.
 ///
-/// The first failed write or sync takes it offline, once, with the reason: after a failed sync nobody knows
-/// what is on the disk, so going on would acknowledge what may be lost. A full disk is no failure: appends
-/// are refused until there is room.
+/// The first failed write or sync takes the directory offline for good: the disk's content is then unknown,
+/// so further appends could be acknowledged and lost. A full disk is not a failure: appends are rejected
+/// until there is space again.
 public final class LogDirectory: @unchecked Sendable {
     // @unchecked: mutable state is behind `state`, a lock, or atomic.
     public let path: String
@@ -17,33 +17,33 @@ public final class LogDirectory: @unchecked Sendable {
     /// Deleted segments' files, kept for reuse.
     public let recycledFiles: RecycledFiles
 
-    /// What a volume has left.
+    /// How much free space the volume has.
     private enum Room {
         case enough
-        /// Less than the reserve: only logs that may use it are appended to.
+        /// Free space is below the reserve: only logs with `usesReserve` accept appends.
         case reserve
-        /// A write has found no block.
+        /// The disk is full: a write has failed for lack of space.
         case none
     }
 
     private struct State {
         var failure: IOError?
         var room = Room.enough
-        /// It has been said that descriptors are wanting; again only when there was one in between.
+        /// Whether a lack of file descriptors was logged. Reset when a descriptor is available again.
         var lacksDescriptors = false
-        /// Directories of logs made so far, and how many of them have their names on stable storage.
+        /// The number of partition directories created so far, and how many of those are durable.
         var childCount = 0
         var syncedChildCount = 0
         var supportsAllocation = true
-        /// As `refreshSpace` has seen it last.
+        /// The volume's size and free space at the last `refreshSpace`.
         var space: VolumeSpace?
     }
 
     private let state = Locked(State())
-    /// Whether `state` has a reason to refuse something: all that appends and reads look at while it has
-    /// none.
+    /// Whether the directory is offline or short of space. While it is false, appends and reads skip the lock
+    /// on `state`.
     private let isTroubled = Atomic(false)
-    /// Bytes allocated for appends since the volume's room was looked at.
+    /// Bytes allocated for appends since free space was last measured.
     private let allocatedSinceLook = Atomic<Int64>(0)
     private let rejectedAppends = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
@@ -69,22 +69,23 @@ public final class LogDirectory: @unchecked Sendable {
         isTroubled.load(ordering: .acquiring) ? state.withLock { $0.failure } : nil
     }
 
-    /// True while all appends are refused for want of room.
+    /// True while all appends are rejected because the disk is full.
     public var isFull: Bool { state.withLock { $0.room == .none } }
 
-    /// True while appends are refused for want of room, at least to logs that may not use the reserve.
+    /// True while the disk is full or free space is below the reserve, so that ordinary appends are rejected.
     public var lacksRoom: Bool { state.withLock { $0.room != .enough } }
 
     /// Appends that were rejected because the directory was full or offline, since the start.
     public var rejectedAppendCount: Int { rejectedAppends.load(ordering: .relaxed) }
 
-    /// Room on the volume, as it was looked at last: about once a second (`watch`). Nil when that has never
-    /// worked.
+    /// The volume's size and free space, measured about once a second by `watch`. Nil if no measurement has
+    /// succeeded yet.
     public var space: VolumeSpace? { state.withLock { $0.space } }
 
     var supportsAllocation: Bool { state.withLock { $0.supportsAllocation } }
 
-    /// Segments grow with their writes from now on. A full disk then shows only when a write fails.
+    /// Turns preallocation off because the file system lacks it. A full disk then shows only as a failed
+    /// write.
     func noteAllocationUnsupported() {
         let isNews = state.withLock { state in
             defer { state.supportsAllocation = false }
@@ -97,7 +98,7 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Changes the state, and `isTroubled` with it.
+    /// Changes `state` under its lock and updates `isTroubled` to match.
     private func change<Result>(_ body: (inout State) -> Result) -> Result {
         state.withLock { state in
             let result = body(&state)
@@ -113,7 +114,7 @@ public final class LogDirectory: @unchecked Sendable {
         if let failure { throw .directoryOffline(path: path, reason: "\(failure)") }
     }
 
-    /// Throws when nothing may be appended.
+    /// Throws if the directory is offline or has too little free space for appends.
     /// - Parameter usesReserve: see `LogConfiguration.usesReserve`.
     func checkAcceptsAppends(usingReserve usesReserve: Bool) throws(LogError) {
         guard isTroubled.load(ordering: .acquiring) else { return }
@@ -143,8 +144,9 @@ public final class LogDirectory: @unchecked Sendable {
         return .directoryOffline(path: path, reason: "\(error)")
     }
 
-    /// What a failed write, sync or change of names means: a full disk refuses appends, want of descriptors
-    /// or mappings refuses what was asked for and nothing else, anything else is final.
+    /// Handles a failed write, sync or rename, and returns the error to throw. A full disk rejects appends, a
+    /// lack of descriptors or mappings fails only this operation, and any other error takes the directory
+    /// offline.
     func writeFailed(_ error: IOError) -> LogError {
         if error.meansNoHandle { return noteDescriptorsWanting(error) }
         guard error.meansNoRoom else { return fail(error) }
@@ -152,7 +154,7 @@ public final class LogDirectory: @unchecked Sendable {
         return .noSpace(path: path)
     }
 
-    /// The same for an error of any of the kinds that writing meets.
+    /// Handles a failed write whose error may be an `IOError`, a `StateFileError` or a `LogError`.
     func writeFailed(_ error: any Error) -> LogError {
         switch error {
         case let error as IOError: return writeFailed(error)
@@ -163,8 +165,8 @@ public final class LogDirectory: @unchecked Sendable {
 
     // MARK: Directories of logs
 
-    /// Makes a log's directory, to be made durable by `syncChildren`.
-    /// - Returns: the number to call that with.
+    /// Creates a partition directory. It is not durable until `syncChildren` is called.
+    /// - Returns: a sequence number to pass to `syncChildren`.
     func createChild(_ path: String) throws(IOError) -> Int {
         try fileSystem.createDirectory(path)
         return state.withLock { state in
@@ -173,11 +175,11 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// How many directories of logs this process has made.
+    /// The number of partition directories that this process has created here.
     var childCount: Int { state.withLock { $0.childCount } }
 
-    /// On return the names of all directories up to this number are on stable storage: those of a request's
-    /// partitions share a sync.
+    /// Makes the partition directories up to sequence number `number` durable. One sync covers all that were
+    /// created so far, such as the partitions of one request.
     func syncChildren(upTo number: Int) throws(IOError) {
         let (made, synced) = state.withLock { ($0.childCount, $0.syncedChildCount) }
         guard synced < number else { return }
@@ -201,7 +203,7 @@ public final class LogDirectory: @unchecked Sendable {
         return .tooManyOpenFiles(path: path)
     }
 
-    /// Looks whether there are descriptors again, where they were wanting.
+    /// Clears `lacksDescriptors` if a file descriptor can be opened again.
     private func refreshDescriptors() {
         guard state.withLock({ $0.lacksDescriptors }),
             (try? fileSystem.openDirectory(path)) != nil
@@ -219,11 +221,11 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Blocks were allocated for appends.
+    /// Counts bytes preallocated for appends, so that `checkReserve` knows when to measure free space.
     func noteAllocation(_ byteCount: Int64) { allocatedSinceLook.add(byteCount, ordering: .relaxed) }
 
-    /// Looks at the volume's room when half the reserve was allocated since the last look: between two calls
-    /// of `watch` a fast writer would use up all of it. Throws when nothing may be appended.
+    /// Measures free space if half the reserve was allocated since the last measurement, because a fast
+    /// writer could use up the reserve between two calls of `watch`. Throws if appends must be rejected.
     func checkReserve(usesReserve: Bool) throws(LogError) {
         guard reserveByteCount > 0, allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 2
         else { return }
@@ -231,7 +233,7 @@ public final class LogDirectory: @unchecked Sendable {
         try checkAcceptsAppends(usingReserve: usesReserve)
     }
 
-    /// Looks at the volume's room: refuses appends below the reserve, accepts them again above it.
+    /// Measures the volume's free space. Appends are rejected below the reserve and accepted again above it.
     func refreshSpace() {
         allocatedSinceLook.store(0, ordering: .relaxed)
         guard failure == nil, let space = try? fileSystem.space(at: path) else { return }
@@ -258,7 +260,8 @@ public final class LogDirectory: @unchecked Sendable {
             ])
     }
 
-    /// A little more is asked for than was wanting, so that one freed block does not flap the state.
+    /// Classifies the free space. Accepting appends again needs `reopenByteCount` more, so that one freed
+    /// block does not make the state flap.
     private func room(of space: VolumeSpace, before room: Room) -> Room {
         switch room {
         case .enough: return space.available < reserveByteCount ? .reserve : .enough
@@ -272,13 +275,13 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Looks whether what was wanting is there again, room or descriptors, and whether room begins to want:
-    /// about once a second, by whatever thread.
+    /// Checks free space and whether file descriptors are available again. Called about once a second, on any
+    /// thread.
     public func watch() {
         refreshDescriptors()
         refreshSpace()
     }
 
-    /// Room that must be there before appends are accepted again after the disk was full.
+    /// The extra free space needed before appends are accepted again after the disk was full.
     static let reopenByteCount: Int64 = 1 << 20
 }

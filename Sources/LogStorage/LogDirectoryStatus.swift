@@ -3,9 +3,9 @@ public struct LogDirectoryStatus: Sendable, Equatable {
     public let path: String
     /// Why the directory is offline; nil while it works.
     public let failure: String?
-    /// Appends are rejected for want of room, at least those that may not use the reserve.
+    /// Whether the disk is full or free space is below the reserve, so that ordinary appends are rejected.
     public let lacksRoom: Bool
-    /// Room on the volume; nil where it is not known, as of a directory that the start has left out.
+    /// Free space on the volume; nil if unknown, for example if the directory failed at startup.
     public let availableByteCount: Int64?
     public let totalByteCount: Int64?
     /// `dmq.disk.reserve.bytes`: appends are rejected while less is available.

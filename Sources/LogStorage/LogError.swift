@@ -5,48 +5,48 @@ public import SystemIO
 /// Why an operation on a log was refused or failed. Each case carries the values that show it; the broker
 /// maps each case to one Kafka error code.
 public enum LogError: Error, Sendable {
-    /// The disk refused. For a write or a sync the log directory is offline from then on.
+    /// An I/O error. After a failed write or sync the log directory is offline.
     case io(IOError)
     /// An earlier failure took the whole log directory offline (KAFKA_STORAGE_ERROR).
     case directoryOffline(path: String, reason: String)
-    /// No room, or less than the reserve: appends are refused until there is room again, reads and deletes
-    /// work.
+    /// The disk is full or free space is below the reserve. Appends are rejected until space is freed; reads
+    /// and deletions still work.
     case noSpace(path: String)
-    /// The process or the system has no descriptor left (EMFILE, ENFILE): what was asked for was not done,
-    /// and goes through once there is one again.
+    /// The process or the system has no file descriptor left (EMFILE, ENFILE). The operation changed nothing
+    /// and can be retried.
     case tooManyOpenFiles(path: String)
     /// A read, truncation or deletion at an offset that the log does not hold (OFFSET_OUT_OF_RANGE).
     case offsetOutOfRange(requested: Offset, start: Offset, end: Offset)
-    /// What was to be appended is not a valid record batch; `index` counts batches within the append.
+    /// An append contains an invalid record batch; `index` is its number within the append.
     case batch(RecordBatchError, index: Int)
     /// A batch above `max.message.bytes` (MESSAGE_TOO_LARGE).
     case batchTooLarge(byteCount: Int, limit: Int)
     /// An append that no segment of this log could hold (RECORD_LIST_TOO_LARGE).
     case appendTooLarge(byteCount: Int, segmentByteCount: Int)
-    /// Nothing to append.
+    /// The append contains no record batch.
     case emptyAppend
-    /// A client sends one batch for a partition at a time (INVALID_RECORD).
+    /// A client sent several batches for one partition in a request; only one is allowed (INVALID_RECORD).
     case moreThanOneBatch(Int)
     /// A record timestamp outside of what `message.timestamp.before/after.max.ms` allow (INVALID_TIMESTAMP).
     case timestampOutOfRange(timestamp: Timestamp, now: Timestamp, earliest: Timestamp, latest: Timestamp)
     /// A client may not write control batches (INVALID_RECORD).
     case controlBatchFromClient
-    /// The producer's epoch or sequence does not fit what the log knows of it.
+    /// The batch's producer epoch or sequence number conflicts with the log's producer state.
     case producer(ProducerStateError)
-    /// A follower was handed a batch that does not continue its log.
+    /// A follower received a batch whose base offset is below the next expected offset.
     case unexpectedOffset(found: Offset, expected: Offset)
-    /// A follower was handed a batch of an epoch that has not begun.
+    /// A follower received a batch with a leader epoch above the current one.
     case unexpectedLeaderEpoch(found: LeaderEpoch, current: LeaderEpoch)
-    /// The log holds bytes that are no valid batch where one must be.
+    /// A segment file has invalid bytes where a record batch is expected.
     case corrupt(path: String, position: Int64, reason: String)
-    /// A checkpoint, snapshot or index beside the log cannot be understood.
+    /// A checkpoint, snapshot or index file is malformed.
     case stateFile(StateFileError)
     /// The log was closed or deleted.
     case closed(path: String)
 }
 
 extension LogError {
-    /// The meaning of an error met while reading: the disk's is passed on, a log error stays as it is.
+    /// Converts an error from a read into a `LogError`, without taking the log directory offline.
     init(reading error: any Error) {
         switch error {
         case let error as LogError: self = error

@@ -2,20 +2,19 @@ public import Base
 internal import RecordFormat
 public import SystemIO
 
-/// By which road appends reach the file.
+/// How appends are written to the segment file and synced.
 public enum AppendMethod: String, Sendable, CaseIterable {
-    /// pwritev on the lane, then, where asked, one fdatasync through the queue for all that wait.
+    /// pwritev on the lane's thread; then, if requested, one shared fdatasync through the append queue.
     case direct
-    /// One linked write + fdatasync through the queue for all that wait.
+    /// One write linked with an fdatasync, both through the append queue and shared by all waiting appends.
     case queued
 }
 
-/// What the logs of one thread share: the append queue, the clock, scratch memory, and who has something to
-/// flush.
+/// The state shared by the logs of one lane: append queue, clock, scratch memory and the logs to flush.
 ///
-/// A lane and all its logs are used by one thread at a time. The usual turn of a lane: take requests and call
-/// `PartitionLog.append…` for each, then `flush` once, then `poll` when there is nothing else to do. Who sets
-/// `holdsSyncs` also calls `syncHeld`, when nothing more is about to come.
+/// A lane and all its logs are used by one thread at a time. In a typical turn the lane calls
+/// `PartitionLog.append…` for each request, then `flush` once, then `poll` when idle. A caller that sets
+/// `holdsSyncs` must call `syncHeld` when it expects no more appends.
 public final class LogLane {
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
@@ -24,19 +23,20 @@ public final class LogLane {
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
     private var isFlushing = false
-    /// While true, appends are written but no sync of an active segment begins, on the direct road: for who
-    /// sees more appends coming, so that all of them share the sync, and calls `syncHeld` soon.
+    /// While true, `AppendMethod.direct` writes appends but postpones syncs of active segments, so that
+    /// further appends can share them. The caller must call `syncHeld` soon.
     public var holdsSyncs = false
-    /// Whether a sync is held back that no other delays: `syncHeld` would begin it.
+    /// Whether a postponed sync is not waiting for other syncs in flight, so that `syncHeld` would start it.
     public private(set) var owesSyncs = false
-    /// Whether any sync is held back.
+    /// Whether any log has a postponed sync.
     public private(set) var holdsBack = false
     private var waves: [SyncWave] = []
-    /// While true, the calling thread is not the queue's: requests are noted, but neither handed to the
-    /// kernel nor waited for. Only for appends and reads, and while nothing was pending before.
+    /// True while a thread other than the append queue's own runs the lane. Requests are then queued, but not
+    /// submitted or waited for. Only allowed for appends and reads, and if no request was pending before.
     public var isQueueAway = false
 
-    /// - Parameter seed: of the jitter that spreads the rolling of segments.
+    /// Creates a lane without logs.
+    /// - Parameter seed: seeds the random jitter that spreads segment rolls over time.
     public init(
         queue: any AppendQueue, timeSource: any TimeSource, road: AppendMethod = .direct, seed: UInt64 = 0
     ) {
@@ -52,10 +52,10 @@ public final class LogLane {
 
     var monotonicMilliseconds: UInt64 { timeSource.monotonicNanoseconds() / 1_000_000 }
 
-    /// For scanning batch headers.
+    /// The scratch buffer into which batch headers are read.
     var scanBuffer: IOBuffer { scanContext.buffer }
 
-    /// A number of milliseconds below `limit`.
+    /// A random number of milliseconds below `limit`, for `segment.jitter.ms`.
     func nextJitter(below limit: Int64) -> Int64 {
         limit > 0 ? Int64(jitter.next() % UInt64(limit)) : 0
     }
@@ -63,15 +63,16 @@ public final class LogLane {
     /// Remembers a log that has something to flush; each log calls once per turn.
     func noteDirty(_ log: PartitionLog) { dirtyLogs.append(log) }
 
-    /// Lets go of a log that is not used any more.
+    /// Removes a closed or abandoned log from the logs to flush.
     func forget(_ log: PartitionLog) {
-        // A flush that is going on comes by it, and finds nothing to do.
+        // A running flush is iterating over the list; it will reach this log and do nothing.
         if !isFlushing { dirtyLogs.removeAll { $0 === log } }
     }
 
-    /// Sends all queued appends of all logs on their way. Direct appends are written when this returns.
+    /// Writes or submits the queued appends of all logs. With `AppendMethod.direct` they are written on
+    /// return.
     public func flush() {
-        // A log may be noted again while it is flushed, by an observer that appends.
+        // The list may grow during the loop, because an observer may append while its log is flushed.
         isFlushing = true
         var index = 0
         var heldCount = 0
@@ -93,7 +94,8 @@ public final class LogLane {
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
     }
 
-    /// What is left of `dirtyLogs` waits for its sync.
+    /// Updates `holdsBack` and `owesSyncs` after a flush, when `dirtyLogs` has only logs with a postponed
+    /// sync.
     private func noteHeld() {
         holdsBack = !dirtyLogs.isEmpty
         owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
@@ -102,16 +104,16 @@ public final class LogLane {
     /// Whether all appends whose syncs are held back have allowed a delay (`AppendOptions.mayDelaySync`).
     public var mayDelaySyncs: Bool { dirtyLogs.allSatisfy { $0.commit.mayDelaySync } }
 
-    /// Begins syncs that were held back.
-    /// - Parameter waits: those wait in whose log directory syncs of this lane are under way, to begin
-    ///   together when these have ended.
+    /// Starts the syncs that `holdsSyncs` has postponed.
+    /// - Parameter waits: if true, skips log directories in which this lane has syncs in flight, so that
+    ///   their postponed syncs can start together afterwards.
     public func syncHeld(afterOthers waits: Bool) {
         for wave in waves { wave.isReleased = !waits || wave.count == 0 }
         flush()
         for wave in waves { wave.isReleased = false }
     }
 
-    /// The syncs of this lane in `directory`.
+    /// The tracker of this lane's syncs in `directory`, created on first use.
     func wave(of directory: LogDirectory) -> SyncWave {
         if let known = waves.first(where: { $0.directory === directory }) { return known }
         let made = SyncWave(directory: directory, timeSource: timeSource)
@@ -119,7 +121,7 @@ public final class LogLane {
         return made
     }
 
-    /// How long the syncs of this lane took, in one row, by the path of the log directory.
+    /// A one-row histogram of this lane's sync durations for each log directory.
     public var syncTimes: [(path: String, times: HistogramTable)] {
         waves.map { ($0.directory.path, $0.times.separated()) }
     }

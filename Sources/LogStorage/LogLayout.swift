@@ -3,13 +3,13 @@
 //   <log directory>/
 //     .lock                                held while a broker uses the directory
 //     .kafka_cleanshutdown                 written last at a clean stop, removed at start
-//     .dmq_brokerepoch                     the broker's last registration
-//     meta.properties                      whose directory this is
-//     recovery-point-offset-checkpoint     below it all logs are on stable storage
+//     .dmq_brokerepoch                     the broker epoch of the last registration
+//     meta.properties                      the IDs of the cluster, the node and the directory
+//     recovery-point-offset-checkpoint     recovery points: each log is durable below its own
 //     log-start-offset-checkpoint          log start offsets that lie inside a segment
 //     replication-offset-checkpoint        high watermarks
 //     cleaner-offset-checkpoint            first dirty offsets of compacted logs
-//     <topic>-<partition>/                 a log; while it is being moved or deleted, or is nobody's,
+//     <topic>-<partition>/                 a log; if it is being moved, deleted or stray, it is named
 //     <topic>-<partition>.<32 hex>-future|-delete|-stray
 //       <20-digit base offset>.log|.index|.timeindex|.txnindex|.snapshot
 //       ... with .deleted (to be removed), .cleaned (compaction not finished), .swap (compaction finished)
@@ -22,7 +22,7 @@
 
 public import RecordFormat
 
-/// What a file of a segment holds.
+/// The kind of a segment's file; the raw value is its file name extension.
 public enum LogFileKind: String, Sendable, CaseIterable {
     case log
     case offsetIndex = "index"
@@ -31,17 +31,17 @@ public enum LogFileKind: String, Sendable, CaseIterable {
     case producerSnapshot = "snapshot"
 }
 
-/// Where a file of a segment stands in its life, beyond the ordinary.
+/// An extra suffix on a segment's file name while the file is being deleted or compacted.
 public enum LogFileSuffix: String, Sendable, CaseIterable {
-    /// Waits to be removed.
+    /// The segment was deleted, and the file waits to be removed.
     case deleted
-    /// Compaction is writing it; worthless after a crash.
+    /// Compaction is writing the file; recovery discards it after a crash.
     case cleaned
-    /// Compaction has written it and is putting it in the place of its sources.
+    /// Compaction has finished the file and is replacing the source segments with it.
     case swap
 }
 
-/// The name of a segment's file, taken apart.
+/// The parsed name of a segment's file.
 public struct LogFileName: Hashable, Sendable {
     public let kind: LogFileKind
     public let baseOffset: Offset
@@ -54,17 +54,17 @@ public struct LogFileName: Hashable, Sendable {
     }
 }
 
-/// Where a partition's directory stands in its life, beyond the ordinary.
+/// A suffix that marks a partition directory as deleted, being moved or stray.
 public enum PartitionDirectorySuffix: String, Sendable, CaseIterable {
-    /// Waits to be removed.
+    /// The log was deleted, and the directory waits to be removed.
     case delete
-    /// A copy on its way into this log directory (KIP-113).
+    /// The incomplete copy of a log that is being moved into this log directory (KIP-113).
     case future
-    /// Of no partition that the cluster knows (KIP-858).
+    /// The directory belongs to no partition that the cluster knows (KIP-858).
     case stray
 }
 
-/// The name of a partition's directory, taken apart.
+/// The parsed name of a partition directory.
 public struct PartitionDirectoryName: Hashable, Sendable {
     /// With a `delete` or `stray` suffix the topic may have been cut to fit a file name's 255 bytes.
     public let partition: TopicPartition
@@ -76,9 +76,9 @@ public struct PartitionDirectoryName: Hashable, Sendable {
     }
 }
 
-/// Names of files and directories.
+/// Builds and parses the names of the files and directories of logs.
 public enum LogLayout {
-    // In a log directory.
+    // Files in a log directory.
     public static let metaProperties = "meta.properties"
     public static let recoveryPointCheckpoint = "recovery-point-offset-checkpoint"
     public static let logStartOffsetCheckpoint = "log-start-offset-checkpoint"
@@ -88,15 +88,15 @@ public enum LogLayout {
     public static let brokerEpochFile = ".dmq_brokerepoch"
     public static let lockFile = ".lock"
 
-    // In a partition's directory.
+    // Files in a partition directory.
     public static let leaderEpochCheckpoint = "leader-epoch-checkpoint"
     public static let partitionMetadata = "partition.metadata"
     public static let purgedOffsetFile = ".dmq_purgedoffset"
 
-    /// Ends the name of a file that is being written, to be renamed when it is whole.
+    /// The suffix of a file that is still being written; the file is renamed when complete.
     public static let temporarySuffix = ".tmp"
 
-    /// Digits of a base offset in a file name; more than an Int64 has, as Kafka writes them.
+    /// The number of digits of a base offset in a file name, zero-padded as in Kafka.
     static let baseOffsetDigits = 20
     /// The longest name that Linux file systems take, in bytes.
     static let maximumNameByteCount = 255
@@ -105,7 +105,7 @@ public enum LogLayout {
     /// Kafka's bound on topic names, in bytes.
     static let maximumTopicByteCount = 249
 
-    /// The largest base offset: every relative offset that fits an index must still give an offset.
+    /// The largest valid base offset, low enough that adding an index's relative offset cannot overflow.
     static let maximumBaseOffset = Int64.max - Int64(UInt32.max)
 
     /// The path of `name` in `directory`.
@@ -128,7 +128,7 @@ public enum LogLayout {
         return "\(name).\(suffix.rawValue)"
     }
 
-    /// Nil when `name` is not that of a segment's file.
+    /// Parses the name of a segment's file; nil if `name` is not one.
     public static func parse(fileName name: String) -> LogFileName? {
         let parts = name.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 2 || parts.count == 3, parts[0].utf8.count == baseOffsetDigits,
@@ -143,8 +143,8 @@ public enum LogLayout {
     /// The name of a partition's directory.
     public static func directoryName(_ partition: TopicPartition) -> String { partition.description }
 
-    /// The name under which a directory waits to be deleted, moved in or looked after.
-    /// - Parameter id: 128 random bits, so that the same partition may wait several times.
+    /// The name of a partition directory with a `-delete`, `-future` or `-stray` suffix.
+    /// - Parameter id: 128 random bits, so that one partition can have several such directories.
     public static func directoryName(
         _ partition: TopicPartition, _ suffix: PartitionDirectorySuffix, id: (UInt64, UInt64)
     ) -> String {
@@ -153,7 +153,7 @@ public enum LogLayout {
         return String(partition.topic.prefix(room)) + tail
     }
 
-    /// Nil when `name` is not that of a partition's directory.
+    /// Parses the name of a partition directory; nil if `name` is not one.
     public static func parse(directoryName name: String) -> PartitionDirectoryName? {
         for suffix in PartitionDirectorySuffix.allCases where name.hasSuffix("-\(suffix.rawValue)") {
             let withoutSuffix = name.dropLast(suffix.rawValue.utf8.count + 1)
@@ -174,7 +174,7 @@ public enum LogLayout {
             && bytes.allSatisfy(isTopicByte)
     }
 
-    /// `topic-partition`; the last dash separates, for topics may contain dashes.
+    /// Parses `topic-partition`. Splits at the last dash, because topic names may contain dashes.
     private static func partition(_ text: Substring) -> TopicPartition? {
         guard let dash = text.lastIndex(of: "-") else { return nil }
         let topic = text[..<dash]
@@ -184,7 +184,7 @@ public enum LogLayout {
         return TopicPartition(topic: String(topic), partition: number)
     }
 
-    /// Decimal digits without sign or leading zeros, so that a partition has one name.
+    /// Parses a partition number. Rejects signs and leading zeros, so that a partition has only one name.
     static func partitionNumber(_ digits: some Collection<UInt8>) -> Int32? {
         guard let first = digits.first, digits.count <= 10, digits.allSatisfy(isDigit),
             digits.count == 1 || first != UInt8(ascii: "0")

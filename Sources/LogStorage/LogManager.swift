@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The logs of one lane: makes, finds and deletes them, and does what has to be done from time to time.
+/// The logs of one lane: creates, finds and deletes them, and runs their periodic maintenance.
 ///
 /// Owned by the lane; the directories and their checkpoints are shared with the other lanes through
 /// `LogStore`.
@@ -10,17 +10,17 @@ public final class LogManager: RecoveryPointKeeper {
     public let store: LogStore
     public let lane: LogLane
     private(set) var logs = PartitionTable<PartitionLog>()
-    /// Logs on their way into another directory; see LogManager+Moving.swift.
+    /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
-    /// Empty directories by which the next start knows of moves that are not over, also of those that wait.
+    /// Empty `-future` directories that record unfinished moves, running or waiting, for the next startup.
     var announcedMoves: [TopicPartition: (path: String, directory: LogDirectory)] = [:]
-    /// Logs that have moved away and whose directories found no room for another name yet.
+    /// Source logs of finished moves whose directories could not be renamed to `-delete` yet (disk full).
     var unnamedLeftovers: [(log: PartitionLog, id: (UInt64, UInt64))] = []
     let logger: Logger
-    /// Log directories that take no new logs as long as another one works.
+    /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
-    /// A log is due for compaction, which only the next checkpoint allows: the lane had better not wait for
-    /// its time. Set by `compact`.
+    /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
+    /// checkpoint early instead of waiting for the interval.
     public private(set) var wantsCheckpoint = false
     /// How many of `logs` are in each directory.
     private var logCounts: [String: Int] = [:]
@@ -43,7 +43,7 @@ public final class LogManager: RecoveryPointKeeper {
     /// All logs of the lane, in no order.
     public var all: some Collection<PartitionLog> { logs.values }
 
-    /// Takes up a log that `LogStore.recoverLogs` has recovered.
+    /// Adds a log that `LogStore.recoverLogs` has recovered to this lane.
     @discardableResult
     public func adopt(_ recovered: RecoveredPartition) throws(LogError) -> PartitionLog {
         let log = try PartitionLog(recovered, lane: lane)
@@ -57,11 +57,10 @@ public final class LogManager: RecoveryPointKeeper {
         return log
     }
 
-    /// Makes a log for a partition that has none, in the working directory with the fewest logs of this lane.
-    /// Nothing of it is durable before its first record is (see PendingLogCreation.swift).
+    /// Creates a partition's log in the online directory with the fewest logs of this lane. The log is not
+    /// durable until its first record is (see PendingLogCreation.swift).
     ///
-    /// A directory of the topic that is there, because it could not be opened at start or made whole, is
-    /// taken up.
+    /// Reuses an existing directory of the same topic, left by a failed open at startup or a failed creation.
     public func create(
         _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration
     ) throws(LogError) -> PartitionLog {
@@ -75,7 +74,7 @@ public final class LogManager: RecoveryPointKeeper {
         let found = FoundLog(partition: partition, path: path, opened: opened)
         do {
             let metadata = try present.map { _ in try store.takeUp(found, for: topicID) } ?? nil
-            // What an earlier partition of that name left in the checkpoints must not be believed.
+            // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
             if metadata == nil { try opened.checkpoints.removeDurably(partition) }
             var recovered = try store.recoverLog(found, settings, lane.scanContext)
             if metadata == nil, let topicID { try recovered.write(topicID) }
@@ -112,16 +111,15 @@ public final class LogManager: RecoveryPointKeeper {
         store.opened(log.directory)?.checkpoints
     }
 
-    /// Deletes a partition's log: at once for everybody, its files after `file.delete.delay.ms`. Durable on
-    /// return, but for a directory that has failed: there the log lies as it was until the next start, which
-    /// is to know that nobody wants it.
+    /// Deletes a partition's log. The log is unavailable at once; its files are removed after
+    /// `file.delete.delay.ms`. Durable on return, unless the log directory is offline: the files then stay
+    /// until the next startup, whose caller must recognise the log as deleted.
     ///
-    /// - Parameter id: 128 random bits, which keep the directory's name apart from others that wait to be
-    ///   removed.
+    /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
     public func delete(_ partition: TopicPartition, id: (UInt64, UInt64)) throws(LogError) {
         guard let log = logs[partition] else { return }
         cancelMove(of: partition)
-        // Where the directory has no room for the other name, the log is there as before.
+        // If the rename fails because the disk is full, the log stays registered and usable.
         if log.directory.failure == nil { try putAway(log, id: id) }
         unregister(partition)
         log.abandon()
@@ -129,12 +127,12 @@ public final class LogManager: RecoveryPointKeeper {
         logger.log(.info, "log deleted", [LogField("partition", partition)])
     }
 
-    /// Renames the directory of a log that nobody is to use any more, durably, and has it removed after a
-    /// while.
+    /// Renames a log's directory to `-delete`, durably, and schedules its removal after
+    /// `file.delete.delay.ms`.
     func putAway(_ log: PartitionLog, id: (UInt64, UInt64)) throws(LogError) {
         let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
         let name = LogLayout.directoryName(log.partition, .delete, id: id)
-        // Before the rename: a cleaner thread that misses its files must find its round cancelled.
+        // Cancel before the rename, so that a cleaner thread does not treat its missing files as a failure.
         log.cancelCleaning()
         try log.place.move(to: LogLayout.path(log.directory.path, name))
         deletions.append(
@@ -152,7 +150,7 @@ public final class LogManager: RecoveryPointKeeper {
         try checkpoints(of: log)?.writeLogStart(of: log.partition, at: offset)
     }
 
-    // MARK: From time to time
+    // MARK: Periodic maintenance
 
     func note(_ point: RecoveryPoint, of log: PartitionLog) {
         log.notedLogStartOffset = max(log.notedLogStartOffset, point.logStartOffset)
@@ -165,13 +163,13 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    /// How many segments retention deletes in one go: each takes a sync that the lane waits for.
+    /// The most segments that retention deletes per call, because each needs a sync that blocks the lane.
     public static let deletionLimit = 16
 
-    /// Lets retention delete segments, `deletionLimit` at most. A log that fails says so and the others are
-    /// looked after all the same.
-    /// - Returns: how many were deleted; at the limit there may be more, and the lane calls again when others
-    ///   have had their turn.
+    /// Applies retention, deleting at most `deletionLimit` segments. An error of one log is logged and does
+    /// not stop the others.
+    /// - Returns: the number of deleted segments. At the limit, the lane should run other work and call
+    ///   again.
     public func deleteOldSegments() -> Int {
         var deleted = 0
         for log in logs.values where log.directory.failure == nil && deleted < Self.deletionLimit {
@@ -186,10 +184,11 @@ public final class LogManager: RecoveryPointKeeper {
         return deleted
     }
 
-    /// Retention, removal of what was deleted, producers that fell silent: `log.retention.check.interval.ms`.
-    /// - Parameter removing: gets the work that removes files from one log directory. It takes long, and
-    ///   another thread may do it.
-    /// - Returns: as `deleteOldSegments`.
+    /// Applies retention, removes deleted files and expires idle producers
+    /// (`log.retention.check.interval.ms`).
+    /// - Parameter removing: receives a job that removes files from one log directory. The job is slow and
+    ///   may run on another thread.
+    /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
     @discardableResult
     public func maintain(removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void = { $1() }) -> Int {
         let deleted = deleteOldSegments()
@@ -225,10 +224,10 @@ public final class LogManager: RecoveryPointKeeper {
         }
     }
 
-    /// Asks for syncs of logs where an append would have waited for `flush.ms` when this is called again.
+    /// Requests a sync of each log that would otherwise exceed `flush.ms` before the next call.
     ///
-    /// - Parameter interval: in milliseconds, until the next call at the latest.
-    /// - Returns: the shortest `flush.ms` of all logs; nil: none has one.
+    /// - Parameter interval: the longest time until the next call, in milliseconds.
+    /// - Returns: the shortest `flush.ms` of all logs; nil if no log sets it.
     @discardableResult
     public func flushOverdue(interval: Int64) -> Int64? {
         let next = lane.monotonicMilliseconds.addingSaturated(UInt64(clamping: interval))
@@ -240,10 +239,10 @@ public final class LogManager: RecoveryPointKeeper {
         return shortest < Int64.max ? shortest : nil
     }
 
-    /// The lane's part of compaction: about once a second, and when `cleaner` calls `hasOutcome` for the
-    /// lane.
+    /// Commits finished compaction rounds and plans new ones. Call it about once a second, and when `cleaner`
+    /// calls `hasOutcome` for this lane.
     ///
-    /// - Parameter lane: names this lane among those that share the cleaner.
+    /// - Parameter lane: identifies this lane among the lanes that share the cleaner.
     public func compact(with cleaner: LogCleaner, lane: Int) {
         wantsCheckpoint = cleaner.maintain(Array(logs.values), lane: lane)
     }
@@ -256,7 +255,7 @@ public final class LogManager: RecoveryPointKeeper {
 
     /// Closes all logs of the lane. When every lane has, `LogStore.markCleanShutdown` may be called.
     public func close() {
-        // The next start begins them anew.
+        // Abandon unfinished moves; the next startup restarts them.
         for move in moves.values { move.future.abandon() }
         moves.removeAll()
         for log in logs.values {

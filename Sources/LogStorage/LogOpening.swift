@@ -1,18 +1,18 @@
 public import RecordFormat
 
-/// What is known of a log before its directory is looked at.
+/// The inputs for opening a log: its path, settings and checkpointed offsets.
 public struct LogOpening: Sendable {
     public let partition: TopicPartition
-    /// The partition's directory; created when it is not there.
+    /// The path of the partition directory, which is created if it is missing.
     public let path: String
     public let configuration: LogConfiguration
-    /// From the recovery point checkpoint; nil: everything is suspect.
+    /// The checkpointed recovery point; if nil, all segments count as unsynced.
     public let recoveryPoint: Offset?
-    /// From the log start offset checkpoint; nil: where the first segment begins.
+    /// The checkpointed log start offset; if nil, the log starts at its first segment.
     public let logStartOffset: Offset?
-    /// From the cleaner offset checkpoint: compaction has left gaps only below it; nil: nowhere.
+    /// The checkpointed cleaner offset: compaction has left gaps only below it. Nil if never compacted.
     public let cleanerOffset: Offset?
-    /// The broker was stopped in order, after the checkpoints were written.
+    /// Whether the broker shut down cleanly, after writing the checkpoints.
     public let wasShutDownCleanly: Bool
 
     public init(

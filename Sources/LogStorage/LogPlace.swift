@@ -1,7 +1,7 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Where the files of one log are. Shared by its parts, so that a rename of the directory reaches them all.
+/// The directory of one log. Shared by its segments and indexes, so that all of them see a rename.
 final class LogPlace {
     let directory: LogDirectory
     private(set) var path: String
@@ -17,7 +17,8 @@ final class LogPlace {
         "\(path)/\(LogLayout.fileName(kind, baseOffset, suffix: suffix))"
     }
 
-    /// Opened before names in the directory change, so that their sync does not want for a descriptor.
+    /// Opens the log's directory for a sync. Call it before renaming or removing files, so that the sync
+    /// cannot fail afterwards for lack of a descriptor.
     func openDirectory() throws(IOError) -> any OpenDirectory { try fileSystem.openDirectory(path) }
 
     /// Renames the directory, durably.

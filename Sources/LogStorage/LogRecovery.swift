@@ -2,24 +2,23 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Brings the files of one log into a state that the log can go on from, but for the syncs that
-/// `RecoveredLog.syncs` names. Any thread; one log is recovered by one.
+/// Recovers the files of one log to a consistent state. The caller must then perform `RecoveredLog.syncs`.
+/// Runs on any one thread.
 struct LogRecovery {
     let opening: LogOpening
     let place: LogPlace
     let context: ScanContext
     let logger: Logger
-    /// The log's directory, open from before the first change of names on, so that none is left without its
-    /// sync.
+    /// The open log directory. Opened before any file changes, so that its sync cannot lack a descriptor.
     private var openedNames: (any OpenDirectory)?
-    /// What was found in the directory.
+    /// The contents of the log's directory when recovery began.
     private(set) var entries: [DirectoryEntry] = []
-    /// Files were changed.
+    /// Whether recovery has created, renamed or removed a file.
     private var hasChanged = false
     var log = RecoveredLog()
-    /// Everything from here on was read and checked, so that what is derived from it has to be derived anew.
+    /// The first offset that was scanned. Producer state and transaction indexes are rebuilt from here on.
     private var scannedFrom: Offset?
-    /// Epochs that scanned batches began with.
+    /// The leader epochs found in scanned batches, each with its first offset.
     private var scannedEpochs: [(LeaderEpoch, Offset)] = []
 
     init(opening: LogOpening, place: LogPlace, context: ScanContext) {
@@ -59,7 +58,7 @@ struct LogRecovery {
         return log
     }
 
-    /// Looks at what there is, once.
+    /// Reads the contents of the log's directory into `entries`.
     private mutating func list() throws(IOError) {
         entries = try fileSystem.contents(ofDirectory: place.path)
     }
@@ -69,7 +68,7 @@ struct LogRecovery {
         log.recoveryPoint = log.logEndOffset
     }
 
-    /// The directory, for changes of names.
+    /// Returns the open log directory for a later sync, and records that files are about to change.
     private mutating func names() throws(IOError) -> any OpenDirectory {
         hasChanged = true
         if let openedNames { return openedNames }
@@ -89,8 +88,8 @@ struct LogRecovery {
         log.logEndOffset = baseOffset
     }
 
-    /// Records below the log start were deleted on request, and a crash took the log's tail: begin where the
-    /// log starts.
+    /// Restarts the log, empty, at its log start offset. Needed when DeleteRecords advanced the log start and
+    /// a crash then lost the log's tail below it.
     private mutating func startAboveEnd() throws {
         logger.log(
             .warn, "log ends below its start, begun anew",
@@ -101,15 +100,15 @@ struct LogRecovery {
         let bases = log.segments.all.map(\.baseOffset)
         try addSegment(at: log.logStartOffset)
         log.recoveryPoint = log.logEndOffset
-        // With the old ones there would be a hole before the new one, which looks like a tail that was lost.
+        // Drop the old segments: recovery would mistake the gap before the new one for a lost tail.
         _ = log.segments.removeFirst(bases.count)
         try dropSegments(bases[...])
     }
 
     // MARK: Files
 
-    /// Runs table 1 over the directory.
-    /// - Returns: the base offsets of the segments that are left, rising.
+    /// Keeps, removes or swaps each file in the log's directory, as the table in `FileRecovery` decides.
+    /// - Returns: the base offsets of the remaining segments, in ascending order.
     private mutating func tidyFiles() throws -> [Offset] {
         var files: [LogFileName] = []
         for entry in entries where entry.kind == .regular {
@@ -150,7 +149,7 @@ struct LogRecovery {
         return bases.sorted()
     }
 
-    /// The offset after the last batch of a compacted segment that waits to take its place.
+    /// The offset after the last batch of a `.swap` file, a compacted segment not yet renamed into place.
     private func swapEndOffset(_ baseOffset: Offset) throws -> Offset {
         let file = try fileSystem.open(place.filePath(.log, baseOffset, suffix: .swap), .read)
         var scanner = BatchScanner(file: file, from: 0, to: try file.byteCount(), buffer: context.buffer)
@@ -158,7 +157,7 @@ struct LogRecovery {
         do throws(LogError) {
             while let header = try scanner.next() { end = header.nextOffset }
         } catch {
-            // What is damaged covers nothing; a file that cannot be read says nothing.
+            // A corrupt swap file replaces no later segments. An I/O error proves nothing, so it is thrown.
             guard case .corrupt = error else { throw error }
             return baseOffset
         }
@@ -206,8 +205,8 @@ struct LogRecovery {
         return base < recoveryPoint ? .across : .above
     }
 
-    /// Only whether they are there: a look into each index of a thousand segments would cost more than it
-    /// tells, and a damaged one is noticed, and made anew, when it is first used.
+    /// Checks only that the segment's index files exist. Validating them for thousands of segments would be
+    /// slow, and a damaged index is detected and rebuilt on first use.
     private func indexState(of segment: LogSegment) throws(IOError) -> SegmentRecovery.IndexState {
         for kind in [LogFileKind.offsetIndex, .timeIndex] {
             guard try fileSystem.attributes(of: place.filePath(kind, segment.baseOffset)) != nil else {
@@ -217,7 +216,8 @@ struct LogRecovery {
         return .sane
     }
 
-    /// - Returns: false when the log ends with this segment, whatever follows.
+    /// Recovers one segment as `action` says.
+    /// - Returns: false if the log ends with this segment, so that later segments must be dropped.
     private mutating func recover(
         _ segment: LogSegment, _ action: SegmentAction, next: Offset?, _ recoveryPoint: Offset
     ) throws -> Bool {
@@ -236,7 +236,7 @@ struct LogRecovery {
         }
     }
 
-    /// The last segment of a log that was closed in order: only its end is looked for.
+    /// Finds the log end offset in the last segment after a clean shutdown; scans the segment if that fails.
     private mutating func trustLast(_ segment: LogSegment, _ recoveryPoint: Offset) throws -> Bool {
         do {
             log.logEndOffset = try segment.endOffsetByIndex(buffer: context.buffer)
@@ -249,7 +249,8 @@ struct LogRecovery {
         }
     }
 
-    /// A segment that was whole and synced before it was rolled, and perhaps not after.
+    /// Truncates preallocated space from a segment that ends at the recovery point. Its batches were synced,
+    /// but a crash may have undone the truncation at its roll.
     private mutating func trim(_ segment: LogSegment, next: Offset?, _ recoveryPoint: Offset) throws -> Bool {
         do {
             let end = try segment.endPosition(before: next ?? recoveryPoint, buffer: context.buffer)
@@ -267,15 +268,16 @@ struct LogRecovery {
         }
     }
 
-    /// Makes the indexes of a segment anew, empty. One that begins above the recovery point is read whole by
-    /// the next start as well, should this one not come to its end: half an index is no harm there.
+    /// Replaces a segment's indexes with empty ones. Above the recovery point they need no temporary name:
+    /// after another crash the segment is rescanned in full, so a partial index does no harm.
     private mutating func resetIndexes(of segment: LogSegment, _ recoveryPoint: Offset) throws {
         _ = try names()
         try segment.resetIndexes(
             configuration: opening.configuration, isProvisional: segment.baseOffset < recoveryPoint)
     }
 
-    /// Reads a segment from `start` (nil: whole, indexes made anew), and acts on where that ends by table 3.
+    /// Scans a segment from `start`, or in full with new indexes if `start` is nil. The table in
+    /// `TailRecovery` decides what happens where the scan stops.
     private mutating func scan(
         _ segment: LogSegment, from start: OffsetPosition?, next: Offset?, _ recoveryPoint: Offset
     ) throws -> Bool {
@@ -301,8 +303,8 @@ struct LogRecovery {
                     hasGaps = true
                 }
                 nextOffset = header.nextOffset
-                // An index that is kept gets no entries below the recovery point: should they reach the disk
-                // and what comes after them not, the next start would begin at them and miss it.
+                // Add no entries below the recovery point to a kept index: if only they survived a crash, the
+                // next recovery would start at them and skip the batches before.
                 let isKept = start != nil && header.lastOffset < recoveryPoint
                 segment.noteBatch(header, indexInterval: isKept ? Int.max : indexInterval)
                 noteEpoch(header)
@@ -324,7 +326,7 @@ struct LogRecovery {
         switch next {
         case nil: reach = .last
         case let next? where next == log.logEndOffset: reach = .complete
-        // A log without checkpoints was brought here from elsewhere.
+        // A log without a checkpoint was copied here from elsewhere, and may have been compacted there.
         case let next?:
             let isBrought = opening.recoveryPoint == nil
             let mayBeCompacted = isBelow || isBrought || next <= opening.cleanerOffset ?? .zero
@@ -356,7 +358,7 @@ struct LogRecovery {
             if facts.end != .endOfFile {
                 segment.noteDamage(at: position, reason: reason, byteCount: fileByteCount)
             }
-            // A last segment that is too short leaves no hole: the log ends earlier.
+            // A last segment that is too short leaves no hole; the log just ends earlier.
             if facts.end != .endOfFile || facts.reach != .last {
                 segment.firstDamagedOffset = log.logEndOffset
             }
@@ -413,7 +415,7 @@ struct LogRecovery {
         }
     }
 
-    /// The last segment becomes the active one, unless it is damaged: then a new one follows it.
+    /// Makes the last segment the active one. If it is damaged, seals it and adds a new active segment.
     private mutating func finishActiveSegment(_ recoveryPoint: Offset) throws {
         let last = log.segments.active
         if last.damage != nil {
@@ -426,9 +428,9 @@ struct LogRecovery {
         log.recoveryPoint = log.logEndOffset
     }
 
-    // MARK: What is derived from the batches
+    // MARK: State derived from the batches
 
-    /// What was read again and indexed counts as synced once the syncs are done, its indexes too.
+    /// Gives rebuilt indexes their final names, and schedules syncs of the active indexes and the directory.
     private mutating func publishIndexes() throws {
         guard !opening.wasShutDownCleanly || scannedFrom != nil else { return }
         let names = try names()
@@ -446,16 +448,16 @@ struct LogRecovery {
             logger.log(.warn, "leader epochs unreadable, rebuilt from the log", [LogField("reason", error)])
             scannedEpochs = try epochsOfAllBatches()
         }
-        // Of a log that was closed in order nothing is lost: an epoch that has begun at its end has, without
-        // records.
+        // After a clean shutdown no records are lost, so keep an epoch that starts at the log end offset and
+        // has no records yet.
         let isCut = log.leaderEpochs.truncateFromEnd(
             opening.wasShutDownCleanly ? log.logEndOffset + 1 : log.logEndOffset)
         for (epoch, offset) in scannedEpochs where epoch > log.leaderEpochs.latest?.epoch ?? .none {
             log.leaderEpochs.assign(epoch, offset)
         }
         log.leaderEpochs.truncateFromStart(log.logStartOffset)
-        // Offsets are given again, perhaps in the same epoch: what was cut off must not be found once more.
-        // All else may wait for a checkpoint, as the next start would see the same.
+        // Write removed epochs at once: their offsets are reused, perhaps in the same epoch, and a later
+        // recovery must not find stale entries. Other changes can be derived again and wait for a checkpoint.
         if isCut { try log.leaderEpochs.write(to: path, fileSystem) }
     }
 
@@ -485,7 +487,7 @@ struct LogRecovery {
             try SegmentSwap.removeIfPresent(LogLayout.path(place.path, entry.name), fileSystem)
             removed = true
         }
-        // Offsets above the end will be given again: a snapshot of their former owners must not come back.
+        // Offsets above the log end will be reused: a crash must not bring back snapshots of the old batches.
         if removed { try names().sync() }
         let builder = ProducerStateBuilder(
             place: place, context: context, configuration: opening.configuration, logger: logger)

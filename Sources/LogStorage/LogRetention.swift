@@ -3,7 +3,7 @@ internal import RecordFormat
 internal import SystemIO
 internal import TextFormats
 
-/// Which of a log's oldest segments retention lets go. A pure function of what is known of the segments.
+/// Decides which of a log's oldest segments retention deletes. A pure function of the segments' metadata.
 enum LogRetention {
     struct Segment {
         let baseOffset: Offset
@@ -16,7 +16,7 @@ enum LogRetention {
 
     /// - Parameters:
     ///   - segments: the sealed segments, oldest first.
-    ///   - activeByteCount: bytes in the active segment, which counts but is never let go here.
+    ///   - activeByteCount: the size of the active segment, which counts but is never deleted here.
     /// - Returns: how many of the first segments to delete.
     static func deletableCount(
         _ segments: [Segment], activeByteCount: Int64, logStartOffset: Offset, highWatermark: Offset,
@@ -26,7 +26,7 @@ enum LogRetention {
         var total = segments.reduce(activeByteCount) { $0 + $1.byteCount }
         var count = 0
         for segment in segments {
-            // Nothing that is not replicated, and no hole: retention stops at the first segment that stays.
+            // Never delete unreplicated records, and leave no hole: stop at the first segment that stays.
             guard segment.endOffset <= highWatermark else { break }
             let isBeforeStart = segment.endOffset <= logStartOffset
             guard isBeforeStart || isExpired(segment, total: total, now: now, configuration) else { break }
@@ -48,13 +48,12 @@ enum LogRetention {
 }
 
 extension PartitionLog {
-    /// Deletes the segments that retention by time or size lets go, and those below the log start offset.
-    /// Their files are renamed now and removed by `removeDeletedFiles` after `file.delete.delay.ms`; readers
-    /// go on.
+    /// Deletes the segments that exceed retention by time or size, and those below the log start offset.
+    /// Their files are renamed now and removed by `removeDeletedFiles` after `file.delete.delay.ms`, so reads
+    /// in progress continue.
     ///
-    /// When every record of the active segment has expired by time it is rolled first, so that it can go as
-    /// well.
-    /// - Parameter limit: how many go at most: each takes a sync of the directory, which the lane waits for.
+    /// If all records of the active segment have expired by time, it is rolled first and deleted too.
+    /// - Parameter limit: the most segments to delete. Each needs a directory sync that blocks the lane.
     /// - Returns: the number of segments deleted.
     @discardableResult
     public func deleteOldSegments(atMost limit: Int = .max) throws(LogError) -> Int {
@@ -118,7 +117,7 @@ extension PartitionLog {
     private func rollIfExpired(now: Timestamp) throws {
         let active = segments.active
         let time = configuration.retentionMilliseconds
-        // A cut that waits for room comes first: what is known of producers may go beyond it.
+        // Do not roll while a truncation waits for disk space: producer state may be ahead of the log end.
         guard configuration.cleanupPolicy.contains(.delete), time >= 0, active.byteCount > 0,
             cutTarget == nil, commit.queuedEndOffset == highWatermark,
             now.rawValue.subtractingSaturated(try newestMilliseconds(of: active)) > time
@@ -129,18 +128,19 @@ extension PartitionLog {
     private func deletePrefix(_ count: Int) throws {
         let newStart = segments[count].baseOffset
         let names = try place.openDirectory()
-        // Readers first: where a rename fails, the segments are below the log's start and wait for the next
-        // time.
+        // Advance the log start first. If a rename fails, the segments are already invisible to readers, and
+        // the next retention check deletes them.
         if newStart > logStartOffset {
             logStartOffset = newStart
             producers.truncateHead(to: newStart)
         }
         readPositions.removeAll()
-        // A round begins with the first segment: it would look for files that are gone.
+        // A running compaction starts at the first segment and would look for the deleted files.
         cancelCleaning()
         for _ in 0..<count {
             try setAside(segments[0])
-            // One by one: a crash that kept an earlier segment and lost a later one would leave a hole.
+            // Sync after each segment: a crash that kept an earlier one and lost a later one would leave a
+            // hole.
             try names.sync()
             _ = segments.removeFirst(1)
         }
@@ -153,7 +153,7 @@ extension PartitionLog {
         try SegmentSwap.removeSnapshots(below: newStart, keeping: snapshotOffset, in: place)
     }
 
-    /// Renames a segment's files to `.deleted`, the log first: a segment is there as long as its log file is.
+    /// Renames a segment's files to `.deleted`, the log file first, because it decides if the segment exists.
     ///
     /// After `noSpace` nothing has changed. An index is removed at once if there is no room for its new name.
     func setAside(_ segment: LogSegment) throws(IOError) {
@@ -174,18 +174,18 @@ extension PartitionLog {
                     + UInt64(max(0, configuration.fileDeleteDelayMilliseconds))))
     }
 
-    /// Removes, or puts into the pool for reuse, the files of deleted segments whose delay is over.
-    /// - Parameter all: also those whose delay is not.
+    /// Removes or recycles the files of deleted segments whose `file.delete.delay.ms` has passed.
+    /// - Parameter all: if true, ignores the delay.
     public func removeDeletedFiles(all: Bool = false) throws(LogError) {
         for removal in takeDeletedFiles(all: all) { try removal.run() }
     }
 
-    /// The same, to be done by whatever thread: the kernel takes long to let go of a large file.
+    /// Returns the due file removals as jobs for any thread, because removing a large file is slow.
     func takeDeletedFiles(all: Bool = false) -> [FileRemoval] {
         deletedFiles.takeDue(at: all ? UInt64.max : lane.monotonicMilliseconds).map { entry in
             let base = entry.segment.baseOffset
             let path = place.filePath(.log, base, suffix: .deleted)
-            // A file that a slice still reads must not be written to.
+            // Recycling overwrites the file, so it is only allowed if no `LogSlice` still reads it.
             let isUnused = entry.segment.releaseFileIsUnused()
             return FileRemoval(
                 directory: directory,

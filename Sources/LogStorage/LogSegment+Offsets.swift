@@ -5,15 +5,15 @@ internal import SystemIO
 // offset from a gap that compaction has left: a consumer would skip records, and a follower would copy the
 // damage. So the headers of batches that come from the disk are read before the batches are sent.
 extension LogSegment {
-    /// From now on the present batches may come from the disk rather than from the memory that they were
-    /// written to.
+    /// Marks all current batches for an offset check on their next read, because they may now come from the
+    /// disk instead of the page cache.
     func distrustOffsets() { uncheckedBytes = 0..<byteCount }
 
     /// Looks for a damaged header from the batch before the one that holds `offset` up to `limit`.
     ///
     /// - Parameters:
     ///   - limit: a batch boundary.
-    ///   - end: of the written bytes of the segment, and of their offsets.
+    ///   - end: the position and offset at which the segment's written batches end.
     /// - Returns: the first fault before `limit`.
     func findFault(
         from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), buffer: IOBuffer

@@ -2,14 +2,14 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-// What recovery does with a segment, before the log uses it.
+// The operations that recovery performs on a segment before the log is used.
 extension LogSegment {
     /// Opens the indexes for appending, keeping their entries: the segment becomes (again) the active one.
     func openForAppend(configuration: LogConfiguration) throws {
         let timestamp = try largestTimestamp()
-        // Sanity is checked, and mended, where sealed indexes are opened.
+        // Opening the sealed offset index validates the indexes and rebuilds them if needed.
         _ = try offsetIndex()
-        // All that takes a descriptor comes before anything changes.
+        // Open all files before changing any state, so that a lack of descriptors changes nothing.
         let offsets = try OffsetIndex.openForAppend(
             at: .log(place, .offsetIndex, baseOffset), baseOffset: baseOffset,
             maximumByteCount: configuration.segmentIndexByteCount, place.fileSystem)
@@ -27,20 +27,20 @@ extension LogSegment {
         try loadFirstTimestamp()
     }
 
-    /// Age is counted from the first batch, which only the file knows after a restart.
+    /// Reads `firstTimestamp`, from which the segment's age is counted, from the first batch in the file.
     func loadFirstTimestamp() throws(IOError) {
         guard byteCount > 0 else { return }
         firstTimestamp = try firstHeader()?.maxTimestamp
     }
 
-    /// Nil where there is none, or none that can be read.
+    /// The header of the segment's first batch; nil if it is missing or invalid.
     private func firstHeader() throws(IOError) -> RecordBatchHeader? {
         let buffer = IOBuffer(byteCount: RecordBatchHeader.byteCount)
         let byteCount = try file().read(into: buffer, 0..<RecordBatchHeader.byteCount, at: 0)
         return try? RecordBatchHeader(parsing: buffer.bytes(0..<byteCount))
     }
 
-    /// Starts the indexes anew, empty, to be filled by `noteBatch` while the log is scanned.
+    /// Replaces the indexes with empty ones, which `noteBatch` fills while the segment is scanned.
     ///
     /// - Parameter isProvisional: see `createIndexes`.
     func resetIndexes(configuration: LogConfiguration, isProvisional: Bool) throws(IOError) {
@@ -53,19 +53,19 @@ extension LogSegment {
         firstTimestamp = nil
     }
 
-    /// The file, for cutting it.
+    /// Reopens the segment's file for writing, so that recovery can truncate it.
     func reopenForWriting() throws(IOError) -> any File {
         openedFile = nil
         isSealed = false
         return try file()
     }
 
-    /// Makes reads of `file` from `position` on show what the disk has. After a failed sync the page cache
-    /// outlives the process with bytes that no sync will write, and recovery would count them as durable.
+    /// Drops the page cache of `file` from `position` on, so that reads show what is on disk. After a failed
+    /// sync, cached pages that will never be written outlive the process and would look durable to recovery.
     func discardCache(of file: any File, from position: Int64 = 0) {
         guard let error = file.discardCache(from: position) else { return }
-        // No failure of the directory: the lost pages are gone now, and a disk that is still broken fails the
-        // syncs of this recovery.
+        // The directory stays online: the lost pages are dropped now, and if the disk is still broken, the
+        // syncs of this recovery will fail.
         place.directory.logger.log(
             .warn, "unsynced writes of the previous process were lost", [LogField("reason", error)])
     }
@@ -81,18 +81,18 @@ extension LogSegment {
         }
     }
 
-    /// Keeps what the indexes say of the batches below the recovery point, which was synced before that was
-    /// written down, and drops the rest: a crash may have left anything there.
+    /// Keeps the index entries below the recovery point, which were synced before it was checkpointed, and
+    /// drops the rest, which a crash may have corrupted.
     ///
-    /// - Returns: the batch from which on the log is to be read, as the indexes name it; nil when they do not
-    ///   fit the log, and nothing has been changed.
+    /// - Returns: the batch at which to start the scan; nil, with nothing changed, if the indexes do not
+    ///   match the log.
     func keepIndexes(below recoveryPoint: Offset, _ configuration: LogConfiguration) throws -> OffsetPosition?
     {
         releaseFiles()
         isSealed = false
         try discardIndexCaches()
-        // Opened as they are, with whatever a crash left behind the entries that count, and never made anew:
-        // what they say of the log below the recovery point is nowhere else.
+        // Open the indexes without validating or rebuilding them. A crash may have left garbage at their end,
+        // but their entries below the recovery point are needed, because that part is not scanned.
         let offsets = try OffsetIndex.openForAppend(
             at: .log(place, .offsetIndex, baseOffset), baseOffset: baseOffset,
             maximumByteCount: configuration.segmentIndexByteCount, place.fileSystem)
@@ -121,7 +121,8 @@ extension LogSegment {
         var last = baseOffset - 1
         var isSound = true
         try transactionIndex.forEach { entry in
-            // A marker comes behind what it ends: zeros, allocated ahead, are no entry.
+            // A marker's offset is above its transaction's first offset, so preallocated zeros fail this
+            // test.
             isSound =
                 isSound && entry.firstOffset < entry.lastOffset && entry.lastOffset > last
                 && entry.lastOffset < limit
@@ -132,8 +133,8 @@ extension LogSegment {
         return count
     }
 
-    /// The batch at an index entry; the segment's beginning when there is no entry, nil when the entry is
-    /// wrong.
+    /// The batch that an index entry points to: the segment's start if `entry` is nil, and nil if the entry
+    /// does not match the log.
     private func scanStart(_ entry: OffsetPosition?) throws(IOError) -> OffsetPosition? {
         guard let entry else { return OffsetPosition(offset: baseOffset, position: 0) }
         let buffer = IOBuffer(byteCount: RecordBatchHeader.byteCount)
@@ -144,8 +145,8 @@ extension LogSegment {
         return OffsetPosition(offset: header.baseOffset, position: entry.position)
     }
 
-    /// Room allocated ahead holds zeros, which read as an entry for the base offset, and so would be sound
-    /// in the first place. No entry is ever made for the batch at position 0: there it is none.
+    /// Counts the valid leading entries below `limit`. Preallocated zeros look like an entry for position 0;
+    /// they are rejected, because the batch at position 0 never gets an entry.
     private func soundPrefix(of index: OffsetIndex, below limit: Offset) -> Int {
         var count = 0
         var last = OffsetPosition(offset: baseOffset - 1, position: 0)
@@ -168,7 +169,7 @@ extension LogSegment {
             guard entry.timestamp > last.timestamp, entry.offset > last.offset, entry.offset < limit else {
                 break
             }
-            // Zeros again: here they may be an entry, if the first batch says so too.
+            // An all-zero entry is preallocated space, unless the first batch really has timestamp 0.
             if entry.timestamp.rawValue == 0, entry.offset == baseOffset, try !beginsAtTimeZero() { break }
             last = entry
             count += 1
@@ -176,19 +177,19 @@ extension LogSegment {
         return count
     }
 
-    /// Whether the batch of the base offset, and nothing else, is the first one, and of timestamp 0.
+    /// Whether the first batch covers only the base offset and has timestamp 0, as an all-zero entry claims.
     private func beginsAtTimeZero() throws(IOError) -> Bool {
         let first = try firstHeader()
         return first?.lastOffset == baseOffset && first?.maxTimestamp.rawValue == 0
     }
 
-    /// The offset after the last batch of a segment that was closed in order: from the last index entry on,
-    /// headers are read.
+    /// The offset after the last batch of a cleanly closed segment. Scans the headers from the last index
+    /// entry.
     func endOffsetByIndex(buffer: IOBuffer) throws(LogError) -> Offset {
         try end(before: nil, buffer: buffer).offset
     }
 
-    /// Where the batches below `endOffset` end, by the headers from the last index entry on.
+    /// The position at which the batches below `endOffset` end. Scans the headers from the last index entry.
     func endPosition(before endOffset: Offset, buffer: IOBuffer) throws(LogError) -> Int64 {
         try end(before: endOffset, buffer: buffer).position
     }
@@ -206,7 +207,7 @@ extension LogSegment {
         return OffsetPosition(offset: order.expectedOffset, position: scanner.position)
     }
 
-    /// The segment cannot be read from `position` on. Its bytes stay.
+    /// Marks the segment as unreadable from `position` on. The file is left unchanged.
     func noteDamage(at position: Int64, reason: String, byteCount: Int64) {
         damage = LogDamage(path: filePath, position: position, reason: reason)
         self.byteCount = byteCount
@@ -217,8 +218,8 @@ extension LogSegment {
 
     func readableByteCount(_ byteCount: Int64) -> Int64 { min(damage?.position ?? byteCount, byteCount) }
 
-    /// Lets entries be added again that recovery finds missing, also to a sealed segment's index; to be
-    /// sealed after.
+    /// Opens the transaction index for appending, even in a sealed segment, so that recovery can add missing
+    /// entries. The caller must seal it again.
     func reopenTransactionIndex() {
         openedTransactionIndex = TransactionIndex.openForAppend(
             at: .log(place, .transactionIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)

@@ -2,43 +2,43 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// One stretch of a log: a file of record batches with its sparse indexes.
+/// A log segment: one file of record batches with its sparse indexes.
 ///
-/// Files and indexes of a sealed segment are opened when first used, so that a log of a thousand segments
-/// opens without touching them. A slice keeps the file alive past the segment.
+/// The files of a sealed segment (one that takes no more appends) are opened on first use, so that a log with
+/// thousands of segments opens quickly. A `LogSlice` keeps the file open after the segment is gone.
 final class LogSegment {
     let baseOffset: Offset
     let place: LogPlace
-    /// Bytes of valid batches; the file may be longer, by what was allocated ahead.
+    /// The size of the valid batches. The file may be longer because of preallocation.
     var byteCount: Int64
     /// Bytes of the file that are known to be allocated.
     private(set) var allocatedByteCount: Int64
     let createdMilliseconds: Int64
-    /// Taken off `segment.ms`.
+    /// The random amount subtracted from `segment.ms` for this segment.
     var jitterMilliseconds: Int64
 
     var openedFile: (any File)?
     var openedOffsetIndex: OffsetIndex?
     var openedTimeIndex: TimeIndex?
     var openedTransactionIndex: TransactionIndex?
-    /// The offset index is being made anew and waits for its name.
+    /// Whether the offset index is being rebuilt and still has its temporary name.
     private(set) var hasProvisionalIndex = false
-    /// Where the segment is broken, if recovery found so; what follows is there but cannot be read.
+    /// The damage that recovery found in this segment, if any. Bytes after it are kept but cannot be read.
     var damage: LogDamage?
-    /// From where records are unreadable or missing up to the next segment, if recovery found so.
+    /// The first offset that recovery found unreadable or missing; the hole extends to the next segment.
     var firstDamagedOffset: Offset?
-    /// Where the offsets of batches have to be checked before they are read, see `findFault`.
+    /// The byte range whose batch offsets must be checked before a read returns them; see `findFault`.
     var uncheckedBytes: Range<Int64> = 0..<0
 
     var byteCountSinceIndexEntry = 0
-    /// Of the batches seen; nil in a sealed segment until asked for.
+    /// The largest timestamp of the segment's batches. In a sealed segment it is nil until first needed.
     var knownLargestTimestamp: TimestampOffset?
-    /// Of the first batch, from which age is counted.
+    /// The largest timestamp of the first batch, from which the segment's age is counted.
     var firstTimestamp: Timestamp?
     var isSealed: Bool
-    /// Somebody has read from it since `releaseUnused` was called last.
+    /// Whether the segment was read since the last call of `releaseUnused`.
     var wasRead = false
-    /// A file of the segment was let go of here while somebody else, a slice, held it: it may still be read.
+    /// Whether the file was released while a `LogSlice` still held it, so that it may still be read.
     private var mayBeHeld = false
 
     /// - Parameters:
@@ -79,9 +79,8 @@ final class LogSegment {
         return segment
     }
 
-    /// As `create`, where the files are there and the log's is empty: nothing is made or removed, which would
-    /// cost more than to open them.
-    /// - Returns: nil when an index holds something, if only room.
+    /// Opens the existing files of an empty segment as the active one, which is cheaper than `create`.
+    /// - Returns: nil if an index file is not empty, even if it only holds preallocated space.
     static func reopenEmpty(
         baseOffset: Offset, place: LogPlace, configuration: LogConfiguration, now: Timestamp
     ) throws(IOError) -> LogSegment? {
@@ -113,7 +112,7 @@ final class LogSegment {
         return file
     }
 
-    /// `file()`, with the error that readers of the log get.
+    /// Returns the segment's file like `file()`, but throws a `LogError`.
     func fileForReading() throws(LogError) -> any File {
         do { return try file() } catch { throw LogError(reading: error) }
     }
@@ -148,8 +147,8 @@ final class LogSegment {
         return index
     }
 
-    /// Opens the indexes of a sealed segment; where they are missing or damaged they are made anew from the
-    /// batches.
+    /// Opens the indexes of a sealed segment, and rebuilds them from the batches if they are missing or
+    /// damaged.
     private func openSealedIndexes() throws(LogError) {
         do throws(IOError) {
             let offsets = try OffsetIndex.openSealed(
@@ -172,7 +171,7 @@ final class LogSegment {
         try remakeIndexes()
     }
 
-    /// Makes the indexes of a sealed segment anew, as dense as they were by default.
+    /// Rebuilds the indexes of a sealed segment, with the default `index.interval.bytes`.
     private func remakeIndexes() throws(LogError) {
         let configuration = LogConfiguration()
         let end = byteCount
@@ -197,7 +196,7 @@ final class LogSegment {
                 throw IOError(.map, place.filePath(.offsetIndex, baseOffset), .noMemory)
             }
         } catch {
-            // Half an index looks like a whole one.
+            // Drop the partly built indexes, because they would be mistaken for complete ones.
             openedOffsetIndex = nil
             openedTimeIndex = nil
             knownLargestTimestamp = knownBefore
@@ -205,11 +204,11 @@ final class LogSegment {
         }
     }
 
-    /// Empty indexes, to be filled by `noteBatch`.
+    /// Creates empty offset and time indexes, to be filled by `noteBatch`.
     ///
-    /// - Parameter isProvisional: the offset index stays under another name until `publishIndexes`. A crash
-    ///   before that leaves a segment without an offset index, whose indexes are then made anew once more;
-    ///   never one with half an index, which could not be told from a whole one.
+    /// - Parameter isProvisional: the offset index keeps a temporary name until `publishIndexes`. A crash
+    ///   before that leaves no offset index, so the indexes are rebuilt again. Otherwise it could leave a
+    ///   partial index, which looks like a complete one.
     func createIndexes(_ configuration: LogConfiguration, isProvisional: Bool = false) throws(IOError) {
         openedOffsetIndex = nil
         openedTimeIndex = nil
@@ -230,7 +229,7 @@ final class LogSegment {
         knownLargestTimestamp = nil
     }
 
-    /// Makes the indexes durable, though not their names.
+    /// Syncs the contents of the index files, but not their directory entries.
     func syncIndexes() throws(IOError) {
         guard !isSealed else { return }
         try transactionIndex.sync()
@@ -238,8 +237,8 @@ final class LogSegment {
         try openedOffsetIndex?.sync()
     }
 
-    /// Makes the indexes durable and gives a provisional offset index its name; the directory is left to be
-    /// synced by the caller.
+    /// Syncs the indexes and renames a provisional offset index to its final name. The caller must sync the
+    /// directory.
     func publishIndexes() throws(IOError) {
         try syncIndexes()
         guard hasProvisionalIndex else { return }
@@ -257,8 +256,8 @@ final class LogSegment {
             && place.directory.supportsAllocation
     }
 
-    /// Makes room for `byteCount` more bytes, in steps that grow with the file, so that neither the write nor
-    /// the sync has to allocate and a full disk shows before anything has an offset.
+    /// Preallocates space for `byteCount` more bytes, in steps that grow with the file. Neither write nor
+    /// sync then has to allocate, and a full disk is detected before offsets are assigned.
     func allocate(for byteCount: Int, _ configuration: LogConfiguration) throws(IOError) {
         let needed = self.byteCount + Int64(byteCount)
         let step = min(max(allocatedByteCount, Self.smallestAllocation), Self.largestAllocation)
@@ -272,7 +271,7 @@ final class LogSegment {
             switch error.errno {
             case .notSupported: place.directory.noteAllocationUnsupported()
             case .noSpace, .quotaExceeded:
-                // The last room on the disk may still do for this one.
+                // The disk may still have enough space for this append alone.
                 try file.allocate(allocatedByteCount..<needed)
                 allocatedByteCount = needed
             default: throw error
@@ -280,13 +279,13 @@ final class LogSegment {
         }
     }
 
-    /// Small logs stay small on disk.
+    /// The smallest preallocation step, low so that small logs use little disk space.
     static let smallestAllocation: Int64 = 64 << 10
-    /// Allocating costs less than 1 % of writing at this size.
+    /// The largest preallocation step. At this size, allocating costs less than 1 % of writing.
     static let largestAllocation: Int64 = 16 << 20
 
-    /// Accounts for a batch that goes to the end of the segment: sizes, timestamps, and an index entry when
-    /// the last one is far enough. As in Kafka the entry names the batch's last offset and its first byte.
+    /// Updates size, timestamps and indexes for a batch appended to the segment. As in Kafka, an index entry
+    /// holds the batch's last offset and its start position, and is added once per `indexInterval` bytes.
     func noteBatch(_ header: RecordBatchHeader, indexInterval: Int) {
         if firstTimestamp == nil { firstTimestamp = header.maxTimestamp }
         if header.maxTimestamp > (knownLargestTimestamp?.timestamp ?? .none) {
@@ -301,9 +300,9 @@ final class LogSegment {
         byteCount += Int64(header.byteCount)
     }
 
-    /// The time index goes first: whoever begins to read at an entry of the offset index, as recovery and
-    /// truncation do, takes the largest timestamp before it from there.
-    /// - Returns: false when there is no room for the entry that is due.
+    /// Adds the time index entry, which must precede the offset index entry: recovery and truncation scan
+    /// from an offset index entry, and take the largest earlier timestamp from the time index.
+    /// - Returns: false if the time index has no space for the entry.
     private func noteLargestTimestamp() -> Bool {
         guard let largest = knownLargestTimestamp else { return true }
         return openedTimeIndex?.append(largest.timestamp, largest.offset) ?? false
@@ -340,8 +339,8 @@ final class LogSegment {
 
     // MARK: Sealing, truncating, closing
 
-    /// Ends appending: the last time index entry, the indexes trimmed and synced, what was allocated ahead
-    /// given back. The log file itself is left to be synced by the caller.
+    /// Ends appends to the segment: releases preallocated space, and completes, trims and syncs the indexes.
+    /// The caller must sync the log file.
     func seal() throws(IOError) {
         guard !isSealed else { return }
         try trim()
@@ -369,13 +368,13 @@ final class LogSegment {
         dropUnreadableIndexes()
     }
 
-    /// They are opened again by the next reader, who may find a mapping.
+    /// Drops indexes that could not be memory-mapped when sealed, so that the next read opens them again.
     private func dropUnreadableIndexes() {
         if openedOffsetIndex?.isReadable == false { openedOffsetIndex = nil }
         if openedTimeIndex?.isReadable == false { openedTimeIndex = nil }
     }
 
-    /// Cuts the file behind its last batch.
+    /// Truncates the file after its last batch, which releases preallocated space.
     func trim() throws(IOError) {
         let file = try self.file()
         guard try file.byteCount() != byteCount else { return }
@@ -383,8 +382,8 @@ final class LogSegment {
         allocatedByteCount = byteCount
     }
 
-    /// Cuts the segment at `position`, where the batch with `offset` (or a later one) begins. The segment is
-    /// active afterwards, its file synced by the caller.
+    /// Truncates the segment at `position`, where the batch with `offset` (or a later one) begins, and makes
+    /// it active. The caller must sync the file.
     func truncate(to offset: Offset, position: Int64, configuration: LogConfiguration) throws {
         if isSealed { try openForAppend(configuration: configuration) }
         openedOffsetIndex?.truncate(removingFrom: offset)
@@ -403,7 +402,7 @@ final class LogSegment {
         if position == 0 { firstTimestamp = nil }
     }
 
-    /// After a truncation the batches behind the last time index entry are looked at again.
+    /// Updates the segment's timestamps from a batch that is rescanned after a truncation.
     func noteTimestamp(of header: RecordBatchHeader, isFirst: Bool) {
         if isFirst { firstTimestamp = header.maxTimestamp }
         if header.maxTimestamp > (knownLargestTimestamp?.timestamp ?? .none) {
@@ -411,7 +410,7 @@ final class LogSegment {
         }
     }
 
-    /// Lets go of descriptors and mappings; they open again when used.
+    /// Closes the segment's files and mappings; they are reopened on demand.
     func releaseFiles() {
         if !releaseFile() { mayBeHeld = true }
         openedOffsetIndex = nil
@@ -419,8 +418,8 @@ final class LogSegment {
         openedTransactionIndex = nil
     }
 
-    /// Lets go of them unless somebody has read from the segment since this was called last: a log of
-    /// thousands of segments holds those that are in use.
+    /// Closes the files of a sealed segment that was not read since the last call, so that a log with
+    /// thousands of segments keeps only those in use open.
     func releaseUnused() {
         if isSealed, !wasRead {
             releaseFiles()
@@ -429,7 +428,7 @@ final class LogSegment {
         wasRead = false
     }
 
-    /// Lets go of the segment's file and says whether nobody else holds it: no slice, no other log.
+    /// Closes the segment's files. Returns true if no `LogSlice` or other log still holds the log file.
     func releaseFileIsUnused() -> Bool {
         openedOffsetIndex = nil
         openedTimeIndex = nil
@@ -437,10 +436,11 @@ final class LogSegment {
         return releaseFile() && !mayBeHeld
     }
 
-    /// - Returns: false when somebody else holds the file that was open here.
+    /// Drops this segment's reference to its file.
+    /// - Returns: false if another reference to the file exists.
     private func releaseFile() -> Bool {
         guard openedFile != nil else { return true }
-        // Through an optional variable: `guard var` would hold a second reference.
+        // Use an optional variable, because `guard var` would hold a second reference.
         var file: AnyObject? = openedFile
         openedFile = nil
         return isKnownUniquelyReferenced(&file)

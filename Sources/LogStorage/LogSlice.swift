@@ -1,32 +1,32 @@
 public import RecordFormat
 public import SystemIO
 
-/// Whole record batches as they lie in one segment file: what a fetch answers with. Keeps the file readable,
-/// also when the segment is deleted meanwhile.
+/// A range of whole record batches in one segment file, for a fetch response. Keeps the file readable even if
+/// the segment is deleted meanwhile.
 public struct LogSlice: Sendable {
     public let file: any File
-    /// First byte in the file.
+    /// The position of the slice's first byte in the file.
     public let position: Int64
     public let byteCount: Int
     /// Base offset of the first batch; at most the offset that was asked for.
     public let firstOffset: Offset
-    /// The offset after the last batch: where the next read goes on.
+    /// The offset after the last batch, where the next read continues.
     public let nextOffset: Offset
 }
 
-/// How far a reader may see.
+/// The offset up to which a read may return records.
 public enum ReadLimit: Sendable {
-    /// All that is written: followers, recovery, tools.
+    /// Read all written records. For followers, recovery and tools.
     case logEnd
-    /// What all in-sync replicas have: consumers.
+    /// Read the records that all in-sync replicas have. For consumers.
     case highWatermark
-    /// What is also decided: consumers with `read_committed`.
+    /// Read up to the first open transaction or the high watermark. For consumers with `read_committed`.
     case lastStableOffset
 }
 
-/// The answer to a read.
+/// The result of `PartitionLog.read`: the batches found, and the log's current offsets.
 public struct LogReadResult: Sendable {
-    /// Nil when there is nothing to see yet from the asked offset on.
+    /// The batches found; nil if no record is visible yet at or after the requested offset.
     public let slice: LogSlice?
     public let logStartOffset: Offset
     public let highWatermark: Offset

@@ -10,7 +10,7 @@ internal import RecordFormat
 /// | `write` | on another thread, as it waits for the disk |
 /// | the response | on the lane of its connection |
 public struct LogStartWrite: Sendable {
-    /// The log directory that `write` waits for.
+    /// The log directory whose checkpoint file `write` replaces.
     public let directoryPath: String
     private let checkpoints: DirectoryCheckpoints
     private let number: Int
@@ -21,14 +21,13 @@ public struct LogStartWrite: Sendable {
         self.number = number
     }
 
-    /// On return the log start offset is on stable storage. Writes that wait for the same log directory share
-    /// one file.
+    /// Makes the log start offset durable. Concurrent calls for the same log directory share one file write.
     public func write() throws(LogError) { try checkpoints.writeLogStarts(upTo: number) }
 }
 
 extension LogManager {
-    /// Notes where a log starts now, to be made durable by `LogStartWrite.write`. Waits for nothing.
-    /// - Returns: nil when it is durable already.
+    /// Records a log's start offset in memory, for `LogStartWrite.write` to make durable. Does not block.
+    /// - Returns: nil if the offset is already durable.
     public func noteLogStart(of log: PartitionLog) -> LogStartWrite? {
         guard log.logStartOffset > log.checkpointedLogStartOffset, let checkpoints = checkpoints(of: log)
         else { return nil }

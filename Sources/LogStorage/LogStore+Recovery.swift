@@ -2,18 +2,18 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-// The logs of all directories at start.
+// Recovery of the logs in all log directories at startup.
 extension LogStore {
-    /// Recovers all logs of all directories, several at a time, saying how far it is in the log.
+    /// Recovers the logs of all directories in parallel, and logs the progress.
     ///
     /// - Parameters:
-    ///   - settings: of each partition.
+    ///   - settings: returns the configuration of a partition's log.
     ///   - run: runs the jobs, on as many threads as it sees fit, and returns when all are done.
     /// - Returns: the logs; those of a directory that failed meanwhile are missing.
     public func recoverLogs(
         settings: @Sendable (TopicPartition) -> LogConfiguration, run: ([@Sendable () -> Void]) -> Void
     ) -> [RecoveredPartition] {
-        // Not escaping, but handed on to jobs that all end before `run` returns.
+        // The closure does not really escape: all jobs that use it end before `run` returns.
         withoutActuallyEscaping(settings) { settings in
             recoverLogs(newID: Self.randomID, run: run) { found, context in
                 self.recover(found, settings(found.partition), context)
@@ -21,11 +21,12 @@ extension LogStore {
         }
     }
 
-    /// As the other, for a node that knows which partitions it should have.
+    /// Recovers the logs of all directories in parallel, for a node that knows which partitions it should
+    /// have.
     ///
     /// - Parameters:
-    ///   - choosing: what becomes of a partition's directory, given the ID of the topic that it was made for
-    ///     (nil when it does not say). Called from several threads.
+    ///   - choosing: decides how to treat a partition directory, given the topic ID stored in it (nil if
+    ///     there is none). Called from several threads.
     ///   - newID: 128 random bits, for the names of directories that are set aside.
     public func recoverLogs(
         choosing: @Sendable (TopicPartition, TopicID?) -> FoundLogChoice,
@@ -64,14 +65,14 @@ extension LogStore {
         return recovered
     }
 
-    /// Logs that are read before they are synced, together. Each holds the descriptor of its directory until
-    /// then.
+    /// The number of logs that are recovered before they are synced together. Each keeps its directory's
+    /// descriptor open until then.
     private static let logsPerRound = 256
-    /// Logs of a directory that are synced at the same time, by a thread each. The more syncs wait for a disk
-    /// the more of them it does a second, up to about this number.
+    /// The number of logs per log directory that are synced concurrently, one thread each. A disk's sync
+    /// throughput grows with concurrency up to about this number.
     private static let logsInSync = 16
 
-    /// Reads logs, several at a time. Their syncs are left to be done.
+    /// Recovers logs in parallel, without performing their syncs.
     private func read(
         _ found: [FoundLog], _ run: ([@Sendable () -> Void]) -> Void, _ progress: RecoveryProgress,
         _ recover: @escaping @Sendable (FoundLog, ScanContext) -> RecoveredPartition?
@@ -90,8 +91,8 @@ extension LogStore {
         return work.results
     }
 
-    /// Brings what reading logs has left to stable storage, that of many logs at a time: thousands of them
-    /// wait for as many syncs at once as help, not each for its own one after the other.
+    /// Performs the pending syncs of recovered logs in parallel, which is much faster for thousands of logs
+    /// than one after another.
     private func sync(
         _ logs: [RecoveredPartition], _ run: ([@Sendable () -> Void]) -> Void, _ progress: RecoveryProgress
     ) -> [RecoveredPartition] {
@@ -117,12 +118,12 @@ extension LogStore {
         let directory = opened.directory
         let entries: [DirectoryEntry]
         do {
-            // What a process that was killed has made may only be in memory.
+            // Sync first: directories created by a killed process may exist only in the page cache.
             try directory.fileSystem.syncDirectory(directory.path)
             entries = try directory.fileSystem.contents(ofDirectory: directory.path)
         } catch {
             _ = directory.writeFailed(error)
-            // Where only a descriptor was wanting, each log is taken up when its partition is led.
+            // If only descriptors were lacking, each log is opened later, when its partition is needed.
             if directory.failure == nil { opened.noteUnclean() }
             return []
         }
@@ -154,7 +155,7 @@ extension LogStore {
         opened?.noteUnclean()
     }
 
-    /// Recovers one log, or makes it where the directory has none. Any thread.
+    /// Recovers one log, or creates it if the log directory has none. Runs on any thread.
     public func recoverLog(
         _ partition: TopicPartition, in opened: OpenedDirectory, settings: LogConfiguration
     ) throws(LogError) -> RecoveredPartition {
@@ -166,7 +167,7 @@ extension LogStore {
         } catch {
             throw directory.writeFailed(error)
         }
-        // What an earlier partition of that name left in the checkpoints must not be believed.
+        // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
         if isNew { try opened.checkpoints.removeDurably(partition) }
         return try recoverLog(
             FoundLog(partition: partition, path: path, opened: opened), settings,
@@ -181,7 +182,7 @@ extension LogStore {
         return recovered
     }
 
-    /// As `recoverLog`, but for the syncs.
+    /// Recovers one log without syncing it; the caller must call `RecoveredPartition.sync`.
     func readLog(
         _ found: FoundLog, _ settings: LogConfiguration, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
@@ -194,7 +195,7 @@ extension LogStore {
     }
 }
 
-/// Things to do, and what comes of them, for several threads.
+/// A list of work items that several threads process, and the results that they produce.
 private final class SharedWork<Item: Sendable, Outcome: Sendable>: Sendable {
     private struct State: Sendable {
         var next = 0
@@ -209,7 +210,7 @@ private final class SharedWork<Item: Sendable, Outcome: Sendable>: Sendable {
     var count: Int { items.count }
     var results: [Outcome] { state.withLock { $0.results } }
 
-    /// Nil: all have been taken.
+    /// Returns the next unprocessed item; nil when none is left.
     func take() -> Item? {
         let index = state.withLock { state in
             defer { state.next += 1 }
@@ -221,7 +222,7 @@ private final class SharedWork<Item: Sendable, Outcome: Sendable>: Sendable {
     func finish(_ outcome: Outcome) { state.withLock { $0.results.append(outcome) } }
 }
 
-/// Says from time to time how many logs have been recovered.
+/// Logs the number of recovered logs at intervals.
 private final class RecoveryProgress: Sendable {
     private let total: Int
     private let logger: Logger
@@ -237,7 +238,7 @@ private final class RecoveryProgress: Sendable {
             done += 1
             return done
         }
-        // About ten lines, and the last.
+        // Log about ten progress lines, plus one at the end.
         guard done == total || done % max(total / 10, 1) == 0 else { return }
         logger.log(.info, "logs recovered", [LogField("done", done), LogField("total", total)])
     }

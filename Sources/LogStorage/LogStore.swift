@@ -2,19 +2,19 @@ public import Base
 public import RecordFormat
 public import SystemIO
 
-/// How log directories are opened.
+/// The settings for opening a broker's log directories.
 public struct LogStoreConfiguration: Sendable {
-    /// `log.dirs`: absolute paths, one a disk.
+    /// `log.dirs`: absolute paths, one per disk.
     public var directoryPaths: [String]
-    /// `node.id`.
+    /// `node.id`, which must match `meta.properties` in each directory.
     public var nodeID: Int32 = 1
-    /// Of the cluster that the data belongs to; nil: whatever the directories say.
+    /// The cluster ID that the directories must have; nil accepts the ID stored in them.
     public var clusterID: String?
-    /// What a cluster is called that begins with these directories; nil: an ID is drawn.
+    /// The cluster ID to use if the directories are new and have none; nil generates a random one.
     public var newClusterID: String?
     /// IDs that the operator gives to new directories, by path; others get random ones.
     public var directoryIDs: [String: DirectoryID] = [:]
-    /// `dmq.disk.reserve.bytes`.
+    /// `dmq.disk.reserve.bytes`: appends are rejected while a volume has less free space than this.
     public var reserveByteCount: Int64 = 128 << 20
     /// `dmq.segment.recycle.bytes`, per directory; 0 switches recycling off.
     public var recycleByteCount: Int64 = 0
@@ -24,20 +24,20 @@ public struct LogStoreConfiguration: Sendable {
     public init(directoryPaths: [String]) { self.directoryPaths = directoryPaths }
 }
 
-/// Why log directories could not be opened. Says what to do.
+/// The reason why log directories could not be opened. The description tells the operator what to do.
 public enum LogStoreError: Error, Sendable, CustomStringConvertible {
     case noDirectory
     case duplicateDirectory(String)
-    /// The directory holds something, but not `meta.properties`, so it is none of Kafka's or dmq's.
+    /// The directory has files but no `meta.properties`, so it is not a Kafka or dmq log directory.
     case unrelatedFiles(path: String, example: String)
     /// Another process uses the directory.
     case locked(path: String, reason: String)
     case wrongNode(path: String, found: Int32, expected: Int32)
     case wrongCluster(path: String, found: String, expected: String)
     case duplicateDirectoryID(String, String)
-    /// The directory has an ID already, and not the one that the operator gives.
+    /// The directory's stored ID differs from the ID that the operator has configured.
     case wrongDirectoryID(path: String, found: DirectoryID, expected: DirectoryID)
-    /// No directory is left to work with.
+    /// All log directories failed to open.
     case allOffline(reason: String)
     case malformed(StateFileError)
 
@@ -77,7 +77,7 @@ public final class OpenedDirectory: Sendable {
     public let properties: MetaProperties
     /// Set if the broker that used the directory last was shut down cleanly.
     public let cleanShutdown: CleanShutdownMarker?
-    /// Of the last registration of the broker that used the directory; nil: not known.
+    /// The broker epoch of the last registration, as stored in this directory; nil if unknown.
     let lastBrokerEpoch: Int64?
     private let lock: Locked<(any DirectoryLock)?>
     private let isUnclean = Locked(false)
@@ -96,10 +96,10 @@ public final class OpenedDirectory: Sendable {
 
     public var wasShutDownCleanly: Bool { cleanShutdown != nil }
 
-    /// A log of the directory could not be closed in order: all will be recovered at the next start.
+    /// Records that a log was not opened or closed cleanly, so that the next startup recovers all logs here.
     func noteUnclean() { isUnclean.withLock { $0 = true } }
 
-    /// Others may open the directory from now on.
+    /// Releases the directory's lock file, so that another process can open the directory.
     func unlock() { lock.withLock { $0 = nil } }
 
     var mayBeMarkedClean: Bool { directory.failure == nil && !isUnclean.withLock { $0 } }
@@ -113,20 +113,19 @@ public final class LogStore: Sendable {
     let configuration: LogStoreConfiguration
     let timeSource: any TimeSource
     private let interrupted = Locked<[InterruptedMove]>([])
-    /// Directories that the start has left out because their disk failed, with the reason.
+    /// The log directories that could not be opened at startup because of a disk error, with the reason.
     let leftOut: [(path: String, reason: String)]
 
-    /// Moves of logs that the last stop or crash interrupted: known when the logs are recovered.
+    /// Moves between log directories that the last shutdown or crash interrupted. Set by `recoverLogs`.
     public internal(set) var interruptedMoves: [InterruptedMove] {
         get { interrupted.withLock { $0 } }
         set { interrupted.withLock { $0 = newValue } }
     }
 
-    /// Locks the directories, creating them where they are missing, checks whose they are and reads their
-    /// checkpoints. A directory whose disk fails is left out, with the reason in the log, as long as another
-    /// one works.
+    /// Creates missing log directories, locks them, checks their node and cluster IDs and reads their
+    /// checkpoints. A directory with a disk error is logged and skipped, as long as another one works.
     ///
-    /// - Parameter newID: makes IDs for a new directory or cluster.
+    /// - Parameter newID: generates the ID for a new directory or cluster.
     public init(
         _ configuration: LogStoreConfiguration, fileSystem: any FileSystem, timeSource: any TimeSource,
         logger: Logger,
@@ -171,23 +170,23 @@ public final class LogStore: Sendable {
         self.clusterID = clusterID ?? ""
     }
 
-    /// The directory that `log` lives in.
+    /// The `OpenedDirectory` of this store that wraps `directory`, if any.
     public func opened(_ directory: LogDirectory) -> OpenedDirectory? {
         directories.first { $0.directory === directory }
     }
 
-    /// Directories that work.
+    /// The log directories that have not failed.
     public var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
-    /// See `LogDirectory.watch`.
+    /// Checks free space and file descriptors for all log directories; see `LogDirectory.watch`.
     public func watchDirectories() {
         for opened in directories { opened.directory.watch() }
     }
 
-    /// Whether a directory refuses appends for want of room.
+    /// Whether any log directory rejects appends for lack of space.
     public var lacksRoom: Bool { directories.contains { $0.directory.lacksRoom } }
 
-    /// Removes a directory with the files in it: a partition's that was deleted.
+    /// Removes the directory of a deleted partition with all its files. A failure is only logged.
     func removeDirectory(_ path: String, of directory: LogDirectory) {
         do {
             for entry in try directory.fileSystem.contents(ofDirectory: path) {
@@ -200,22 +199,22 @@ public final class LogStore: Sendable {
         }
     }
 
-    /// The last shutdown, if it was clean in all directories and of the same broker epoch. Directories that
-    /// differ were not all in use then.
+    /// The marker of the last shutdown, if all directories have one with the same broker epoch. Otherwise
+    /// nil: the shutdown was unclean, or not all directories were in use.
     public var cleanShutdown: CleanShutdownMarker? {
         let markers = Set(directories.map(\.cleanShutdown))
         return markers.count == 1 ? markers.first ?? nil : nil
     }
 
-    /// Of the broker's last registration before this start; nil if the directories do not agree, because they
-    /// were not all in use then.
+    /// The broker epoch of the last registration before this startup; nil if the directories disagree,
+    /// because not all of them were in use then.
     public var lastBrokerEpoch: Int64? {
         let epochs = Set(directories.map(\.lastBrokerEpoch))
         return epochs.count == 1 ? epochs.first ?? nil : nil
     }
 
-    /// Writes the epoch of the broker's registration down for the next start. A directory that fails at it
-    /// goes offline: after a crash it could not prove that it has what it acknowledged in this epoch.
+    /// Stores the broker epoch in each directory for the next startup. A directory in which the write fails
+    /// goes offline: after a crash it could not prove that it holds the records acknowledged in this epoch.
     public func noteRegistration(brokerEpoch: Int64) {
         for opened in onlineDirectories {
             let path = LogLayout.path(opened.directory.path, LogLayout.brokerEpochFile)
@@ -230,9 +229,9 @@ public final class LogStore: Sendable {
         }
     }
 
-    /// Writes the checkpoints and, in each directory that works, the marker of a clean shutdown; then unlocks
-    /// the directories. The logs must be closed.
-    /// - Parameter brokerEpoch: of the broker's last registration (KIP-966); -1 if it has none.
+    /// Writes the checkpoints and the clean shutdown marker in each healthy directory, then unlocks all
+    /// directories. The logs must be closed.
+    /// - Parameter brokerEpoch: the epoch of the broker's last registration (KIP-966); -1 if it has none.
     public func markCleanShutdown(brokerEpoch: Int64 = -1) {
         for opened in directories where opened.mayBeMarkedClean {
             do {
@@ -269,7 +268,7 @@ private struct DirectoryOpener {
         do {
             let marker = LogLayout.path(path, LogLayout.cleanShutdownMarker)
             let cleanShutdown = try readMarker(marker)
-            // Before anything is appended: a crash from here on is not a clean shutdown.
+            // Remove the marker before any append, so that a later crash is not taken for a clean shutdown.
             try CleanShutdownMarker.remove(marker, fileSystem)
             let directory = LogDirectory(
                 path: path, fileSystem: fileSystem, logger: logger,
@@ -287,7 +286,7 @@ private struct DirectoryOpener {
         }
     }
 
-    /// Refuses a directory of something else: its folders could look like logs, and would be set aside.
+    /// Rejects a directory with unrelated content: its folders could be mistaken for stray logs and renamed.
     private func checkContents() throws(Failure) {
         let names: [String]
         do throws(IOError) {
@@ -297,8 +296,7 @@ private struct DirectoryOpener {
             throw .disk("\(error)")
         }
         if names.contains(LogLayout.metaProperties) { return }
-        // Hidden files do no harm, `.lock` among them. A start that was interrupted leaves the temporary
-        // file.
+        // Hidden files such as `.lock` are harmless. An interrupted first startup leaves the temporary file.
         let harmless = ["lost+found", LogLayout.metaProperties + LogLayout.temporarySuffix]
         let others = names.filter { !$0.hasPrefix(".") && !harmless.contains($0) }
         if let example = others.min() { throw .refused(.unrelatedFiles(path: path, example: example)) }
@@ -323,7 +321,7 @@ private struct DirectoryOpener {
         }
     }
 
-    /// Creates a directory and what is missing above it, so that they survive a power cut.
+    /// Creates a directory and its missing parents, and syncs them so that they survive a power failure.
     private func createDurably(_ path: String) throws(IOError) {
         guard try fileSystem.attributes(of: path) == nil else { return }
         let parent = LogLayout.parent(of: path)
@@ -364,7 +362,8 @@ private struct DirectoryOpener {
         return properties
     }
 
-    /// A disk that fails leaves the directory out; a file that says nonsense stops the start.
+    /// Runs `body` and classifies its error: an I/O error skips the directory, a malformed file stops
+    /// startup.
     private func attempt<Result>(_ body: () throws(StateFileError) -> Result) throws(Failure) -> Result {
         do throws(StateFileError) {
             return try body()

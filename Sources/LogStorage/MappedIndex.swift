@@ -1,55 +1,54 @@
-// What the offset index and the time index share: a file of equally sized, sorted entries, seen through a
-// mapping.
+// The storage shared by the offset index and the time index: a memory-mapped file of sorted, fixed-size
+// entries.
 //
-// While entries are appended the file is longer than its entries: blocks are allocated ahead, because a store
-// into a hole of a sparse file traps when the disk has no room for it. Unused room holds zeros. `seal` trims
-// the file to its entries; only then does its length say how many there are. Kafka does the same with one 10
-// MiB block.
+// While entries are appended, the file is preallocated with zeros, because a store into a hole of a sparse
+// file traps when the disk is full. `seal` trims the file to its entries; only then does its length give the
+// entry count. Kafka does the same with one block of 10 MiB.
 //
-// No descriptor is kept: a broker has an active segment, and with it two such files, for each of its
-// partitions. The file is opened again to grow and to be sealed, and a sync goes through the mapping.
+// No descriptor stays open, because a broker has two such files for each partition. The file is reopened to
+// grow it and to seal it, and syncs go through the mapping.
 //
-// Nothing here is synced before `sync` or `seal`, and a crash may keep any part of what was stored. No
-// checksum: an index can be rebuilt from its log, and is, whenever it was not sealed or does not look sane.
+// Nothing is synced before `sync` or `seal`, and a crash may keep any subset of the entries. There is no
+// checksum: an index that was not sealed or fails validation is rebuilt from its log.
 
 internal import Base
 internal import SystemIO
 
-/// The file, the mapping and the number of entries; knows the size of an entry but not what is in it.
+/// A memory-mapped index file of fixed-size entries. The caller interprets the bytes of an entry.
 struct MappedIndex {
-    /// First size of a growing index, a page; then it doubles.
+    /// The initial size of a growing index: one page. The size then doubles.
     static let firstBlockByteCount = 4096
     /// The most that an index grows at once, so that many half-full indexes do not hoard the disk.
     static let maximumGrowthByteCount = 1 << 20
-    /// Lookups of recent entries touch only these last bytes, which tail readers keep in memory (as Kafka's
-    /// indexes do): older pages then stay cold without being faulted in by every binary search.
+    /// The size of the warm section at the end of the index, as in Kafka. Lookups of recent entries search
+    /// only this section, so that they do not page in the older parts.
     static let warmByteCount = 8192
 
     private var place: FilePlace
     private let fileSystem: any FileSystem
     let entryByteCount: Int
-    /// Entries beyond it are refused.
+    /// The index is full at this number of entries and rejects further ones.
     let maximumEntryCount: Int
-    /// Size of the file when it was opened: what the checks judge.
+    /// The file's size when it was opened, used to validate the index.
     let openedByteCount: Int64
     private(set) var entryCount: Int
-    /// Why the index could not grow or be trimmed, other than for want of room. Thrown by the next `sync` or
-    /// `seal`.
+    /// The I/O error, other than a lack of space, that kept the index from growing or being trimmed. The next
+    /// `sync` or `seal` throws it.
     private(set) var failure: IOError?
-    /// Why it could not grow when it was tried last, where that may pass.
+    /// The error of the last failed attempt to grow, which may be temporary, such as a full disk.
     private(set) var refusal: IOError?
 
     /// Entries that the mapping has room for.
     private var mappedEntryCount = 0
     private var region: MappedRegion?
     private(set) var isSealed: Bool
-    /// Counts what was changed, and how much of it is on stable storage.
+    /// The number of changes so far; `syncedChangeCount` says how many of them are durable.
     private var changeCount: Int
     private var syncedChangeCount = 0
-    /// Only between `holdFile` and what follows it.
+    /// The index file, open only from `holdFile` until `seal` or `letGoOfFile`.
     private var heldFile: (any File)?
 
-    /// The path that the file has by now.
+    /// The file's current path, which changes when the log's directory is renamed.
     var path: String { place.path }
     var byteCount: Int { entryCount * entryByteCount }
     var isFull: Bool { entryCount >= maximumEntryCount }
@@ -65,11 +64,11 @@ struct MappedIndex {
         self.openedByteCount = openedByteCount
         entryCount = 0
         self.isSealed = isSealed
-        // What was found may have been written by a process that was killed.
+        // Existing content counts as unsynced, because a killed process may have written it.
         changeCount = openedByteCount > 0 && !isSealed ? 1 : 0
     }
 
-    /// An empty index; what was under `path` is removed first, so that a mapping of it stays whole.
+    /// Creates an empty index. Removes an old file instead of truncating it, so its mappings stay valid.
     static func create(
         at place: FilePlace, entryByteCount: Int, maximumByteCount: Int, _ fileSystem: any FileSystem
     ) throws(IOError) -> MappedIndex {
@@ -81,7 +80,7 @@ struct MappedIndex {
             openedByteCount: 0, isSealed: false, fileSystem)
     }
 
-    /// Goes on with the entries of a trimmed file. A partial entry at the end does not count.
+    /// Opens a trimmed index file for appending. A partial entry at the end is ignored.
     static func openForAppend(
         at place: FilePlace, entryByteCount: Int, maximumByteCount: Int, _ fileSystem: any FileSystem
     ) throws(IOError) -> MappedIndex {
@@ -94,7 +93,7 @@ struct MappedIndex {
         return index
     }
 
-    /// All of a trimmed file, for reading.
+    /// Opens a trimmed index file read-only and maps all of it.
     static func openSealed(
         at place: FilePlace, entryByteCount: Int, _ fileSystem: any FileSystem
     ) throws(IOError) -> MappedIndex {
@@ -107,11 +106,11 @@ struct MappedIndex {
         return index
     }
 
-    /// The file has another name now.
+    /// Updates the stored path after the caller has renamed the file.
     mutating func wasRenamed(to place: FilePlace) { self.place = place }
 
-    /// Opens the file for what follows, so that it does not fail half way for want of a descriptor; until
-    /// `seal` or `letGoOfFile`. Nothing has changed when it throws.
+    /// Opens the file until `seal` or `letGoOfFile`, so that sealing cannot fail halfway for lack of a
+    /// descriptor. Nothing has changed if this throws.
     mutating func holdFile() throws(IOError) {
         if heldFile == nil, !isSealed { heldFile = try fileSystem.open(path, .readWrite) }
     }
@@ -131,17 +130,17 @@ struct MappedIndex {
         region = entryCount == 0 ? nil : try file.map(byteCount: byteCount, access)
     }
 
-    /// Has the mapped bytes; entries come first. Traps when there are none. An object, because reading the
-    /// bytes through this value would copy it with all that it refers to.
+    /// The mapped bytes, which begin with the entries. Traps if nothing is mapped. Returns the region object,
+    /// because reading the bytes through this struct would copy it and retain all its references.
     @inline(__always)
     var mapping: MappedRegion {
         guard let region else { invariantFailed("bytes of the empty index \(path)") }
         return region
     }
 
-    /// The last entry that satisfies `isAtMost`, which holds for a prefix of the entries. Nil: none does.
+    /// Binary search for the last entry that satisfies `isAtMost`, which must hold for a prefix; nil if none.
     /// - Parameters:
-    ///   - stride: the size of an entry, once more, for the compiler to see that it is a constant.
+    ///   - stride: the entry size, passed again so that the compiler sees a constant.
     ///   - isAtMost: gets the mapped bytes and the position of an entry in them.
     @inline(__always)
     func floorIndex(stride: Int, _ isAtMost: (borrowing RawSpan, Int) -> Bool) -> Int? {
@@ -173,9 +172,9 @@ struct MappedIndex {
 
     /// Makes room for one more entry.
     /// - Parameters:
-    ///   - spare: room for so many more must be left after it.
-    ///   - force: pass the maximum if need be.
-    /// - Returns: the position of its bytes, nil when the index is full, broken, or the disk is.
+    ///   - spare: the number of further entries that must still fit after this one.
+    ///   - force: allows the entry to exceed `maximumEntryCount`.
+    /// - Returns: the entry's byte position; nil if the index is full or has failed, or the disk is full.
     @inline(__always)
     mutating func reserveEntry(keeping spare: Int = 0, force: Bool = false) -> Int? {
         guard entryCount + spare < maximumEntryCount || force else { return nil }
@@ -183,8 +182,8 @@ struct MappedIndex {
         return entryCount * entryByteCount
     }
 
-    /// Adds an entry where `reserveEntry` has made room. In place: taking the bytes out first would copy the
-    /// index with all that it refers to.
+    /// Stores an entry at the position that `reserveEntry` returned. Takes a closure, because returning the
+    /// bytes would copy this struct and retain all its references.
     @inline(__always)
     mutating func append(at start: Int, _ store: (inout MutableRawSpan, Int) -> Void) {
         guard let region, !isSealed else { invariantFailed("append to the sealed or empty index \(path)") }
@@ -194,8 +193,7 @@ struct MappedIndex {
         changeCount += 1
     }
 
-    /// Allocates the next block and maps it with all before it. False, with nothing changed, when that is
-    /// refused.
+    /// Allocates the next block and remaps the whole file. Returns false, with nothing changed, on failure.
     private mutating func grow() -> Bool {
         invariant(!isSealed, "append to the sealed index \(path)")
         guard failure == nil else { return false }
@@ -203,7 +201,7 @@ struct MappedIndex {
         let step = min(max(used, Self.firstBlockByteCount), Self.maximumGrowthByteCount)
         let page = Self.firstBlockByteCount
         let blocks = (used + step + page - 1) / page * page
-        // A forced entry may pass the maximum.
+        // Allow one entry beyond the maximum, for `reserveEntry` with `force`.
         let wanted = min(blocks, max(maximumEntryCount, mappedEntryCount + 1) * entryByteCount)
         do throws(IOError) {
             let file = try fileToChange()
@@ -218,8 +216,8 @@ struct MappedIndex {
         }
     }
 
-    /// Forgets the entries from `count` on. Their bytes become zeros, which with the next sync are durable:
-    /// recovery must not find entries of offsets that were given anew since.
+    /// Removes the entries from `count` on and zeroes their bytes, durably with the next sync. Recovery must
+    /// not find stale entries for offsets that were reused after a truncation.
     mutating func keepFirst(_ count: Int) {
         invariant(!isSealed, "truncation of the sealed index \(path); open it for appending")
         guard count < entryCount, let region else { return }
@@ -245,31 +243,32 @@ struct MappedIndex {
         }
     }
 
-    /// Entries that are not on stable storage, to be brought there by whatever thread.
+    /// A handle to the unsynced entries of an index, with which another thread can sync them.
     struct Unsynced: Sendable {
         fileprivate let region: MappedRegion
         fileprivate let changeCount: Int
 
-        /// With the pages goes the size that `grow` has given the file.
+        /// Syncs the mapped pages, and with them the file size that `grow` has set.
         func sync() throws(IOError) { try region.sync(0..<region.byteCount) }
     }
 
-    /// Nil when all are.
+    /// A handle for syncing the entries on another thread; nil if all entries are synced.
     var unsynced: Unsynced? {
         guard !isSealed, syncedChangeCount < changeCount, let region else { return nil }
         return Unsynced(region: region, changeCount: changeCount)
     }
 
-    /// They are on stable storage; what was changed since may not be.
+    /// Records that the entries in `synced` are durable. Later changes still count as unsynced.
     mutating func noteSynced(_ synced: Unsynced) {
         syncedChangeCount = max(syncedChangeCount, synced.changeCount)
     }
 
-    /// Whether the entries can be read; not where the process had no mapping left when the index was sealed.
+    /// Whether the entries can be read. False if the process had no memory mapping left when sealing the
+    /// index.
     var isReadable: Bool { entryCount == 0 || region != nil }
 
-    /// Trims the file to its entries, syncs it and maps it for reading. Where there is no descriptor for
-    /// that, nothing has changed; see `isReadable` for want of a mapping.
+    /// Trims the file to its entries, syncs it and maps it read-only. Nothing changes if no descriptor is
+    /// available. If no mapping is available, `isReadable` becomes false.
     mutating func seal() throws(IOError) {
         if let failure { throw failure }
         guard !isSealed else { return }

@@ -10,14 +10,14 @@
 // the entry's offset, and every batch after the entry's offset lies behind `position` (Kafka writes the last
 // offset of what it appended at `position`). About one entry for every `index.interval.bytes` of log.
 //
-// An entry is valid when it lies within the trimmed file. There is no checksum: the whole file can be rebuilt
-// by reading the batch headers of the log, and is when it is missing, insane, or was not sealed.
+// An entry is valid if it lies within the trimmed file. There is no checksum: the file is rebuilt from the
+// log's batch headers if it is missing, fails validation or was not sealed.
 
 internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// A batch of the log at or before an offset.
+/// An offset index entry: an offset, and the file position of a batch that begins at or before it.
 public struct OffsetPosition: Hashable, Sendable {
     public let offset: Offset
     /// In bytes from the beginning of the segment's log file.
@@ -31,7 +31,7 @@ public struct OffsetPosition: Hashable, Sendable {
 
 /// The offset index of one segment. Owned by one thread.
 ///
-/// Entries appended are in mapped memory, synced by `sync` or `seal` only; nothing may overlap.
+/// Appended entries are in mapped memory until `sync` or `seal` makes them durable. Calls must not overlap.
 public final class OffsetIndex {
     enum Field {
         static let relativeOffset = 0
@@ -50,7 +50,7 @@ public final class OffsetIndex {
         self.baseOffset = baseOffset
     }
 
-    /// An empty index for appending; replaces what was there.
+    /// Creates an empty index for appending, replacing any existing file.
     /// - Parameter maximumByteCount: how large it may grow (`segment.index.bytes`), rounded down to whole
     ///   entries.
     public static func create(
@@ -68,7 +68,7 @@ public final class OffsetIndex {
         return OffsetIndex(core, baseOffset)
     }
 
-    /// Goes on with the entries of an index that was sealed.
+    /// Opens a previously sealed index for appending, keeping its entries.
     public static func openForAppend(
         at path: String, baseOffset: Offset, maximumByteCount: Int, _ fileSystem: any FileSystem
     ) throws(IOError) -> OffsetIndex {
@@ -93,10 +93,10 @@ public final class OffsetIndex {
         return OffsetIndex(core, baseOffset)
     }
 
-    /// The file has another name now.
+    /// Updates the stored path after the caller has renamed the file.
     func wasRenamed(to place: FilePlace) { core.wasRenamed(to: place) }
 
-    /// The file held nothing when it was opened, not even room allocated ahead.
+    /// Whether the file had size zero when it was opened, without even preallocated space.
     var wasEmpty: Bool { core.openedByteCount == 0 }
 
     /// Opens the file for the seal that follows; see `MappedIndex.holdFile`.
@@ -109,15 +109,17 @@ public final class OffsetIndex {
     public var entryCount: Int { core.entryCount }
     /// Size of the entries; the file is longer until `seal`.
     public var byteCount: Int { core.byteCount }
-    /// Whether `maximumByteCount` is used up: time for a new segment.
+    /// Whether the index has reached `maximumByteCount`, so that the segment must be rolled.
     public var isFull: Bool { core.isFull }
     public var isSealed: Bool { core.isSealed }
-    /// False: to be opened again, as no mapping was left when it was sealed.
+    /// False if no memory mapping was available when the index was sealed; it must then be reopened.
     var isReadable: Bool { core.isReadable }
-    /// Why the index could not grow, other than for want of room; `sync` and `seal` throw it.
+    /// The I/O error, other than a lack of space, that kept the index from growing; `sync` and `seal` throw
+    /// it.
     public var failure: IOError? { core.failure }
 
-    /// The last entry, where it was appended since the index was opened or cut: each append compares with it.
+    /// A cache of the last appended entry, because each append compares with it. Nil after open or
+    /// truncation.
     private var newest: OffsetPosition?
 
     public var lastEntry: OffsetPosition? { newest ?? (entryCount == 0 ? nil : entry(entryCount - 1)) }
@@ -133,8 +135,8 @@ public final class OffsetIndex {
             position: Int64(Self.position(bytes, start)))
     }
 
-    // Read as unsigned, so that the bytes of a damaged index have an order too; `damage` refuses the upper
-    // half.
+    // Fields are read as unsigned, so that even a damaged index has an order; `damage` rejects values above
+    // `Int32.max`.
     @inline(__always)
     private static func relativeOffset(_ bytes: borrowing RawSpan, _ start: Int) -> UInt32 {
         UInt32(
@@ -147,8 +149,7 @@ public final class OffsetIndex {
         UInt32(bigEndian: bytes.unsafeLoadUnaligned(fromByteOffset: start + Field.position, as: UInt32.self))
     }
 
-    /// The last entry with an offset at or below `offset`. Nil: there is none, read from the start of the
-    /// log.
+    /// The last entry with an offset at or below `offset`. If nil, scan from the start of the segment.
     public func floor(offset: Offset) -> OffsetPosition? {
         guard let index = floorIndex(offset: offset) else { return nil }
         return entry(index)
@@ -214,23 +215,21 @@ public final class OffsetIndex {
         core.keepFirst(count)
     }
 
-    /// On return the entries are on stable storage. After an error the index may not be used any more but for
-    /// reading.
+    /// Makes the entries durable. After an error the index may only be read.
     public func sync() throws(IOError) { try core.sync() }
 
-    /// See `MappedIndex.Unsynced`.
+    /// A handle for syncing the entries on another thread; nil if all entries are synced.
     var unsynced: MappedIndex.Unsynced? { core.unsynced }
 
     func noteSynced(_ synced: MappedIndex.Unsynced) { core.noteSynced(synced) }
 
-    /// Trims the file to its entries and syncs it; read-only from here on. On return it can be opened by
-    /// anyone.
+    /// Trims the file to its entries and syncs it. The index is then read-only, and `openSealed` can open it.
     public func seal() throws(IOError) {
         newest = nil
         try core.seal()
     }
 
-    /// What is wrong with the file as it was opened; nil when it looks sane.
+    /// Validates the file as it was opened. Returns a description of the defect, or nil if none is found.
     /// - Parameters:
     ///   - logByteCount: size of the segment's log; positions lie below it.
     ///   - thorough: look at every entry, not only at the size, the first and the last one.

@@ -1,12 +1,12 @@
 internal import RecordFormat
 
-/// Checks that the batches of a segment follow each other.
+/// Checks that the offsets of a segment's batches ascend without overlap.
 ///
-/// The checksum of a batch does not cover its base offset, so only its neighbours show that it is damaged.
-/// One that is too low overlaps the batch before. One that is too high looks like a gap that compaction has
-/// left, until the next batch or the end of the segment overlaps it.
+/// A batch's checksum does not cover its base offset, so only its neighbours reveal damage. A base offset
+/// that is too low overlaps the previous batch. A base offset that is too high looks like a compaction gap,
+/// until the batch overlaps the next batch or the end of the segment.
 struct OffsetOrder {
-    /// A batch that cannot be where it is.
+    /// The position of a batch whose offsets are out of order, and a description of the conflict.
     struct Fault {
         let position: Int64
         let reason: String
@@ -16,9 +16,9 @@ struct OffsetOrder {
 
     /// The smallest base offset that may come next.
     private(set) var expectedOffset: Offset
-    /// Where the segment ends; nil if that is not known.
+    /// The segment's end offset; nil if unknown.
     private let endOffset: Offset?
-    /// The last batch, if there is a gap before it, and where it would end without the gap.
+    /// Set if the previous batch follows a gap: its position, and its end offset if there were no gap.
     private var unconfirmed: (position: Int64, earliestEnd: Offset)?
 
     init(from offset: Offset, to endOffset: Offset?) {
@@ -26,10 +26,11 @@ struct OffsetOrder {
         self.endOffset = endOffset
     }
 
-    /// Whether the next batch may show that the last one is damaged.
+    /// Whether the last batch follows a gap, so that only the next batch can confirm its base offset.
     var needsNextBatch: Bool { unconfirmed != nil }
 
-    /// - Returns: what is wrong with this batch, or with the one before it.
+    /// Checks the next batch of the segment.
+    /// - Returns: a fault in this batch or in the previous one; nil if the offsets are in order.
     mutating func take(_ header: RecordBatchHeader, at position: Int64) -> Fault? {
         if let fault = overlap(header, at: position) { return fault }
         guard header.nextOffset > header.baseOffset else {
@@ -48,7 +49,7 @@ struct OffsetOrder {
         return nil
     }
 
-    /// What is wrong if this batch overlaps the last one.
+    /// Returns a fault if this batch overlaps the previous one, naming the batch that is more likely damaged.
     func overlap(_ header: RecordBatchHeader, at position: Int64) -> Fault? {
         guard header.baseOffset < expectedOffset else { return nil }
         if let unconfirmed, header.baseOffset >= unconfirmed.earliestEnd {

@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// What an append got.
+/// The offsets and the timestamp that an append was assigned.
 public struct LogAppendResult: Sendable {
     /// Offset of the first record.
     public let firstOffset: Offset
@@ -10,17 +10,17 @@ public struct LogAppendResult: Sendable {
     public let lastOffset: Offset
     /// The time stamped on the records, `none` with CreateTime.
     public let logAppendTime: Timestamp
-    /// True when the log had the batch already; the offsets are those it got then (KIP-98).
+    /// True if the batch is a retry that is already in the log; the offsets are the original ones (KIP-98).
     public let isDuplicate: Bool
 }
 
-/// What an append says of the transaction that its batch opens or ends, and of its sync.
+/// Options of an append: transaction verification, marker version and sync delay.
 public struct AppendOptions: Sendable {
-    /// Whether the coordinator has to have confirmed a transaction that the batch opens, and how it did.
+    /// Whether a batch that opens a transaction needs verification by the coordinator, and the proof of it.
     public let verification: TransactionVerification.Requirement
     /// The transaction version of a marker: see `ProducerStates.checkMarker`.
     public let markerVersion: Int16
-    /// Whether its sync may wait for more appends: see `LogLane.mayDelaySyncs`.
+    /// Whether the append's sync may be delayed to share it with later appends; see `LogLane.mayDelaySyncs`.
     public let mayDelaySync: Bool
 
     @inlinable public init(
@@ -33,18 +33,18 @@ public struct AppendOptions: Sendable {
     }
 }
 
-/// What pass one of an append learnt about its batches.
+/// Totals over the batches of an append, collected while they are validated.
 private struct AppendSummary {
     var batchCount = 0
     var recordCount: Int64 = 0
     var maxTimestamp = Timestamp.none
     var lastOffset = Offset(-1)
-    /// From here on no offset is without a record.
+    /// The end of the last offset gap in the batches; from here on every offset has a record.
     var gapEnd = Offset.zero
-    /// Of the last batch seen; with one batch, its.
+    /// The header of the last validated batch, kept so that a single batch is parsed only once.
     var header: RecordBatchHeader?
 
-    /// Another batch of a leader.
+    /// Adds a batch that a follower has received from its leader to the totals.
     mutating func note(_ header: RecordBatchHeader) {
         batchCount += 1
         lastOffset = header.lastOffset
@@ -60,8 +60,8 @@ extension PartitionLog {
     ///   - batches: one whole batch from a client; one or more from a coordinator. Retained, and not to be
     ///     touched, until `writtenEndOffset` has passed them. Their offsets, leader epoch and, with
     ///     LogAppendTime, time are set.
-    ///   - durably: ask for a sync, shared with all other appends that wait.
-    /// - Throws: what is wrong with the batches; nothing has been appended then.
+    ///   - durably: requests a sync, shared with all other waiting appends.
+    /// - Throws: if the batches are rejected; nothing has been appended then.
     public func appendAsLeader(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch, origin: AppendOrigin = .client,
         terms: AppendOptions = AppendOptions(), durably: Bool
@@ -90,7 +90,7 @@ extension PartitionLog {
         while position < batches.range.upperBound {
             var header: RecordBatchHeader
             if summary.batchCount == 1, let known = summary.header {
-                // Unchanged since it was read.
+                // Reuse the header that validation has parsed.
                 header = known
             } else {
                 header = try self.header(of: batches, at: position - batches.range.lowerBound, index: 0)
@@ -115,11 +115,11 @@ extension PartitionLog {
             isDuplicate: false)
     }
 
-    /// Appends record batches as the leader sent them, offsets and epochs included. Where they do not fit
-    /// into one segment, they go into several, and a full disk may take only the first of them.
+    /// Appends record batches as the leader sent them, offsets and epochs included. Batches that exceed one
+    /// segment are split over several; if the disk fills up, only the first ones may be appended.
     ///
     /// - Parameters:
-    ///   - leaderEpoch: of the leader, which has no batch of a later one.
+    ///   - leaderEpoch: the current leader epoch; batches of a later epoch are rejected.
     ///   - leaderHighWatermark: see `inheritPurge`.
     /// - Returns: the log end offset.
     public func appendAsFollower(
@@ -144,7 +144,7 @@ extension PartitionLog {
         return logEndOffset
     }
 
-    /// As many batches, from `start` on, as fit into a segment; at least one.
+    /// Collects as many batches from `start` on as fit into one segment, but at least one.
     private func segmentful(
         of batches: BufferSlice, from start: Int
     ) throws(LogError) -> (end: Int, summary: AppendSummary) {
@@ -159,7 +159,7 @@ extension PartitionLog {
         return (end, summary)
     }
 
-    /// Appends what `checkFromLeader` has found good.
+    /// Appends batches that `checkFromLeader` has validated.
     private func append(
         _ batches: BufferSlice, _ summary: AppendSummary, durably: Bool
     ) throws(LogError) -> Offset {
@@ -240,11 +240,11 @@ extension PartitionLog {
         while start < batches.byteCount {
             let header = try header(of: batches, at: start, index: summary.batchCount)
             try check(header, at: start, of: batches, index: summary.batchCount)
-            // Compaction on the leader may leave gaps, never steps back.
+            // Compaction on the leader may leave gaps, but offsets never decrease.
             guard header.baseOffset >= expected else {
                 throw .unexpectedOffset(found: header.baseOffset, expected: expected)
             }
-            // The checksum does not cover the epoch. No leader would serve a log that has a later one.
+            // The checksum does not cover the epoch. An epoch above the leader's own can only be corruption.
             if let leaderEpoch, header.partitionLeaderEpoch > leaderEpoch {
                 throw .unexpectedLeaderEpoch(found: header.partitionLeaderEpoch, current: leaderEpoch)
             }
@@ -272,17 +272,17 @@ extension PartitionLog {
         }
     }
 
-    /// The earliest and the latest time of a client's records.
+    /// The earliest and the latest timestamp of the records in a client's batch.
     private struct RecordTimes {
         let earliest: Timestamp
         let latest: Timestamp
     }
 
-    /// Looks at the records of a client's batch as closely as the log is set to.
+    /// Validates the records of a client's batch as `dmq.record.validation` requires; returns their time
+    /// range.
     ///
-    /// Retention and searches by time go by the latest time, which some clients leave out of the header or
-    /// get wrong: it is the records' own where these are looked at, and they always are where the header
-    /// cannot be right.
+    /// Retention and timestamp lookups use the largest timestamp, which some clients omit from the header or
+    /// get wrong. It is taken from the records if they are parsed, which an implausible header forces.
     private func checkRecords(
         _ header: RecordBatchHeader, at start: Int, of batches: BufferSlice
     ) throws(LogError) -> RecordTimes {
@@ -307,7 +307,7 @@ extension PartitionLog {
         }
     }
 
-    /// Puts a client's batch into the compression that it is to be stored in.
+    /// Recompresses a client's batch if its codec differs from `compression.type`.
     private func recompress(
         _ batches: inout BufferSlice, _ summary: inout AppendSummary
     ) throws(LogError) {
@@ -319,7 +319,7 @@ extension PartitionLog {
             let bytes = try RecordBatch.recompressed(
                 batches.bytes, header: header, codec: wanted.codec, level: wanted.level,
                 decompressor: context.decompressor, compressor: context.compressor)
-            // What cannot be compressed so is stored as it was sent.
+            // A batch that cannot be recompressed with this codec is stored as it was sent.
             guard let bytes else { return }
             batches = BufferSlice(IOBuffer(copying: bytes))
             summary.header = try RecordBatchHeader(parsing: batches.bytes)
@@ -347,7 +347,7 @@ extension PartitionLog {
         }
     }
 
-    /// Non-nil when the log has the batch already.
+    /// Checks the batch against the producer state. Returns the original result if the batch is a duplicate.
     private func checkProducer(
         _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ terms: AppendOptions
     ) throws(LogError) -> LogAppendResult? {
@@ -373,11 +373,10 @@ extension PartitionLog {
         }
     }
 
-    // MARK: Pass two: the log takes the batches
+    // MARK: Pass two: the batches are added to the log
 
-    /// Rolls where the append does not fit, and makes sure that the disk has room for it. Throws also when
-    /// that loses appends which were on their way: those that are to be made now have been checked against a
-    /// log that ended with them.
+    /// Rolls the segment if the append does not fit, and preallocates disk space for it. Also throws if
+    /// earlier queued appends are lost during the roll, because this append was validated against them.
     private func makeRoom(
         for byteCount: Int, lastOffset: Offset, timestamp: Timestamp, now: Timestamp
     ) throws(LogError) {
@@ -403,7 +402,7 @@ extension PartitionLog {
         directory.noteAllocation(active.allocatedByteCount - allocatedBefore)
     }
 
-    /// Accounts for a batch in every part of the log but the bytes themselves.
+    /// Updates indexes, producer state and the transaction index for a batch. Does not write the batch.
     private func take(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer) throws(LogError) {
         let segment = segments.active
         segment.noteBatch(header, indexInterval: configuration.indexIntervalByteCount)
@@ -418,8 +417,8 @@ extension PartitionLog {
         }
     }
 
-    /// A full disk has met an append half way: what is accounted for of its batches is taken back, now or,
-    /// where that finds no room either, before anything else changes the log.
+    /// Undoes an append that a full disk has interrupted, by truncating to the log end offset. If that fails
+    /// for lack of space too, it is retried before the next change to the log.
     private func takeBack(because error: IOError) -> LogError {
         let reason = directory.writeFailed(error)
         if directory.failure == nil {
@@ -438,7 +437,7 @@ extension PartitionLog {
     func roll(now: Timestamp) throws(LogError) {
         do {
             try commit.drainWrites()
-            // Appends were lost just now, and what is known of them waits to be taken back.
+            // Queued appends were just lost, and the truncation that undoes their state is still pending.
             if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
             let old = segments.active
             guard old.byteCount > 0 else { return }
@@ -454,19 +453,19 @@ extension PartitionLog {
         }
     }
 
-    /// A new, empty segment at the log's end, durably.
+    /// Creates an empty segment at the log end offset, and syncs the directory.
     private func createSegment(now: Timestamp) throws(IOError) -> LogSegment {
         let names = try place.openDirectory()
         do throws(IOError) {
             let segment = try LogSegment.create(
                 baseOffset: logEndOffset, place: place, configuration: configuration, now: now,
                 jitter: lane.nextJitter(below: configuration.segmentJitterMilliseconds))
-            // A synced append is only as durable as the name of its file.
+            // Sync the directory: otherwise a crash could lose the new file, and synced appends with it.
             try names.sync()
             return segment
         } catch {
             guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
-            // The log may be cut back before there is room, and have other batches at this offset then.
+            // Remove the partial segment: after a truncation, this offset could lie inside another segment.
             for kind in LogFileKind.allCases where kind != .producerSnapshot {
                 try SegmentSwap.removeIfPresent(place.filePath(kind, logEndOffset), place.fileSystem)
             }

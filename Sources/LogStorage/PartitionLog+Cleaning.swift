@@ -2,52 +2,54 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// What a log knows of its compaction.
+/// The compaction state of one log.
 struct CleaningState {
-    /// Below it no key occurs twice, but for records that came since with the same key.
+    /// The offset up to which the log is compacted: below it, no key occurs twice.
     private(set) var firstDirtyOffset = Offset.zero
-    /// Of the round that is going on.
+    /// The cancellation flag of the running compaction round; nil if none is running.
     var cancellation: CleaningCancellation?
-    /// Why the log is not compacted any more.
+    /// The error that has stopped compaction of this log until the next restart.
     var uncleanableReason: String?
 
     mutating func restore(_ offset: Offset) { firstDirtyOffset = offset }
 
     mutating func noteCleaned(upTo offset: Offset) { firstDirtyOffset = max(firstDirtyOffset, offset) }
 
-    /// Offsets from here on are given again, to records that no round has seen.
+    /// Lowers `firstDirtyOffset` after a truncation, because the offsets are reused for uncompacted records.
     mutating func noteTruncation(to offset: Offset) { firstDirtyOffset = min(firstDirtyOffset, offset) }
 }
 
-// A round of compaction goes through three hands: it is planned on the log's lane, runs anywhere
-// (`CleaningRound`), and is committed on the lane, group by group. What changes the segments in between makes
-// the commit refuse.
+// A compaction round has three stages: it is planned on the log's lane, runs on any thread (`CleaningRound`),
+// and is committed on the lane, one group of segments at a time. The commit is rejected if the segments have
+// changed in between.
 extension PartitionLog {
-    /// Where the next round begins; what the checkpoint of cleaner offsets holds. A checkpoint that is behind
-    /// costs repeated work; it must never be ahead (see `restoreFirstDirtyOffset`).
+    /// The offset at which the next compaction round begins, as stored in the cleaner offset checkpoint. A
+    /// stale checkpoint only repeats work, but it must never be too high (see `restoreFirstDirtyOffset`).
     public var firstDirtyOffset: Offset { max(cleaning.firstDirtyOffset, logStartOffset) }
 
-    /// Sets, right after opening, what the checkpoint of cleaner offsets says. An offset above the recovery
-    /// point on disk is not believed: compaction stays below that, so the log must have been truncated since.
+    /// Restores the checkpointed cleaner offset right after opening. An offset above the checkpointed
+    /// recovery point is ignored: compaction stays below that point, so the log must have been truncated
+    /// since.
     public func restoreFirstDirtyOffset(_ offset: Offset) {
         cleaning.restore(offset <= min(checkpointedRecoveryPoint, logEndOffset) ? offset : .zero)
     }
 
-    /// Why the log is not compacted any more; nil while it is.
+    /// The error that has stopped compaction of this log until the next restart; nil if there is none.
     public var uncleanableReason: String? { cleaning.uncleanableReason }
 
-    /// Whether a round is planned, running or waiting to be committed.
+    /// Whether a compaction round is planned, running or waiting to be committed.
     public var isBeingCleaned: Bool { cleaning.cancellation != nil }
 
     // MARK: Planning
 
-    /// How much of the log is worth compacting; nil when it is not compacted (`cleanup.policy`), a round is
-    /// going on, an earlier one failed, or the log is being moved.
+    /// Measures how much of the log can be compacted. Nil if `cleanup.policy` excludes compaction, a round is
+    /// running, an earlier round failed, or the log is being moved.
     ///
-    /// - Parameter afterCheckpoint: as it will be when a checkpoint has written down what is synced now.
+    /// - Parameter afterCheckpoint: measures as if the current recovery point were already checkpointed.
     public func cleanability(afterCheckpoint: Bool = false) throws(LogError) -> Cleanability? {
         try checkUsable()
-        // The last batch of each producer stays, as far as the log goes and no further.
+        // Finish a pending truncation first: compaction keeps each producer's last batch, so producer state
+        // must not be ahead of the log.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
             cleaning.uncleanableReason == nil, copyInProgress == nil
@@ -117,11 +119,11 @@ extension PartitionLog {
 
     // MARK: Committing
 
-    /// Puts a compacted segment in the place of its sources, durably. Slices of the sources stay readable.
+    /// Replaces the source segments with their compacted segment, durably. Existing slices stay readable.
     ///
     /// Blocks for a few syncs of the directory.
-    /// - Returns: false when the sources are not there any more as the round saw them, or purging is
-    ///   deferred by now; the round is to be ended then.
+    /// - Returns: false if the source segments have changed since planning, or purging is now deferred. The
+    ///   caller must then end the round.
     public func commit(_ group: CleanedGroup, of plan: CleanerPlan) throws(LogError) -> Bool {
         try checkUsable()
         guard let range = range(of: group, plan), group.purgedEndOffset == nil || mayPurge, try isWhole(group)
@@ -129,7 +131,8 @@ extension PartitionLog {
             CleanedSegmentWriter.discard(group.baseOffset, plan)
             return false
         }
-        // The markers that the round relied on must not get lost while what they decided about is gone.
+        // Sync the transaction markers that the round relied on first: a crash must not lose a marker after
+        // records were removed because of it.
         if syncedEndOffset < min(plan.highWatermark, logEndOffset) { try syncNow() }
         let names: any OpenDirectory
         do { names = try place.openDirectory() } catch { throw directory.writeFailed(error) }
@@ -138,7 +141,7 @@ extension PartitionLog {
         do {
             try SegmentSwap.decide(group.baseOffset, in: place, names)
         } catch  where error.errno.meansNoSpace && error.operation == .rename {
-            // Nothing is decided before the log has its new name.
+            // The swap is not committed until the log file is renamed to `.swap`, so it can still be undone.
             SegmentSwap.withdraw(group.baseOffset, in: place)
             throw directory.writeFailed(error)
         } catch {
@@ -148,7 +151,7 @@ extension PartitionLog {
             try SegmentSwap.complete(
                 group.baseOffset, covered: group.sources.dropFirst().map(\.baseOffset), in: place, names)
         } catch {
-            // Half way there is no way back: recovery would complete a swap that this process had given up.
+            // A committed swap cannot be undone, because recovery would complete it: fail the directory.
             throw directory.fail(error)
         }
         let segment = LogSegment(
@@ -160,7 +163,7 @@ extension PartitionLog {
         return true
     }
 
-    /// Durable before the swap is decided.
+    /// Durably raises `purgedEndOffset` if the group drops tombstones or markers. Must precede the swap.
     private func notePurge(of group: CleanedGroup, _ plan: CleanerPlan) throws(LogError) {
         guard let offset = group.purgedEndOffset else { return }
         do {
@@ -172,7 +175,8 @@ extension PartitionLog {
         purgeCount += 1
     }
 
-    /// Where the sources of a group are among the segments; nil when something has happened to them.
+    /// The indexes of a group's source segments in `segments`; nil if they changed or the round was
+    /// cancelled.
     private func range(of group: CleanedGroup, _ plan: CleanerPlan) -> Range<Int>? {
         guard cleaning.cancellation === plan.cancellation, !plan.cancellation.isCancelled,
             place.path == plan.path,
@@ -188,7 +192,7 @@ extension PartitionLog {
         return first..<first + group.sources.count
     }
 
-    /// Whether all files of the new segment are there, before the first of them gets another name.
+    /// Whether all `.cleaned` files of the new segment exist. Checked before the first of them is renamed.
     private func isWhole(_ group: CleanedGroup) throws(LogError) -> Bool {
         do {
             for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
@@ -201,8 +205,8 @@ extension PartitionLog {
         }
     }
 
-    /// No state of producers may be derived from a snapshot and what is left of the batches after it: the end
-    /// of a transaction that was open then may be gone. It becomes durable with the swap's first step.
+    /// Removes producer snapshots below `offset`: one could list a transaction as open whose marker
+    /// compaction removes. The removal becomes durable with the first step of the swap.
     private func removeSnapshots(before offset: Offset) throws(LogError) {
         cutCount += 1
         do {
@@ -213,7 +217,7 @@ extension PartitionLog {
         }
     }
 
-    /// Ends a round of which every group was committed.
+    /// Ends a compaction round after all its groups were committed, and advances `firstDirtyOffset`.
     public func finishCleaning(_ plan: CleanerPlan, _ summary: CleaningSummary) {
         guard cleaning.cancellation === plan.cancellation else { return }
         cleaning.cancellation = nil
@@ -230,8 +234,8 @@ extension PartitionLog {
             ])
     }
 
-    /// Ends a round that failed or was given up. What was committed stays; the rest is done again by a later
-    /// round.
+    /// Ends a compaction round that failed or was cancelled. Committed groups stay; a later round redoes the
+    /// rest.
     public func endCleaning(_ plan: CleanerPlan, because error: CleaningError) {
         guard cleaning.cancellation === plan.cancellation else { return }
         cleaning.cancellation = nil
@@ -244,7 +248,7 @@ extension PartitionLog {
             [LogField("partition", partition), LogField("path", place.path), LogField("reason", error)])
     }
 
-    /// Makes the round that is going on stop at its next look, and its commits refuse.
+    /// Cancels the running compaction round: it stops at its next check, and its commits are rejected.
     func cancelCleaning() {
         cleaning.cancellation?.cancel()
         cleaning.cancellation = nil

@@ -3,20 +3,20 @@ public import RecordFormat
 /// The segment that retention deletes next: the oldest one.
 public struct NextDeletion: Sendable, Equatable {
     public let baseOffset: Offset
-    /// Behind its last record.
+    /// The offset after the segment's last record.
     public let endOffset: Offset
     public let byteCount: Int64
     /// Largest record timestamp, or when the file was last written where records carry no time.
     public let newestMilliseconds: Int64
-    /// When `retention.ms` is over for all of its records; nil: never.
+    /// The time at which all its records have exceeded `retention.ms`; nil if they never do.
     public let milliseconds: Int64?
-    /// How much can be appended until `retention.bytes` deletes it; nil: any number of bytes.
+    /// The bytes that can be appended before `retention.bytes` deletes the segment; nil if unlimited.
     public let remainingByteCount: Int64?
 }
 
 extension PartitionLog {
-    /// What retention deletes next, unless records are appended, settings change or records are deleted by
-    /// request before; nil for an empty log and without retention.
+    /// Predicts the segment that retention deletes next, assuming no appends, setting changes or
+    /// DeleteRecords. Nil if the log is empty or has no retention limit.
     public func nextDeletion() throws(LogError) -> NextDeletion? {
         try checkUsable()
         let (time, size) = (configuration.retentionMilliseconds, configuration.retentionByteCount)

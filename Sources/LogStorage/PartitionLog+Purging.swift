@@ -13,10 +13,10 @@ internal import RecordFormat
 internal import SystemIO
 
 extension PartitionLog {
-    /// Whether compaction may purge now.
+    /// Whether compaction may now remove expired tombstones and transaction markers.
     var mayPurge: Bool { observer?.defersPurging != true }
 
-    /// Durable on return.
+    /// Sets `purgedEndOffset` and writes it to its file. Durable on return.
     func setPurgedEndOffset(_ offset: Offset) throws(LogError) {
         guard offset != purgedEndOffset else { return }
         do {
@@ -46,7 +46,8 @@ extension PartitionLog {
 }
 
 extension LogRecovery {
-    /// A log without the file costs no system call.
+    /// Reads the log's purged end offset, or falls back to the cleaner offset. A missing file costs no
+    /// syscall.
     func readPurgedEndOffset() throws(StateFileError) -> Offset {
         let assumed = min(opening.cleanerOffset ?? .zero, log.logEndOffset)
         guard entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) else { return assumed }

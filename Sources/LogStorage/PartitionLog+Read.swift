@@ -36,14 +36,15 @@ extension PartitionLog {
         }
     }
 
-    /// Where the bytes of a segment end that are written and not known to be damaged.
+    /// The position at which a segment's written, undamaged bytes end.
     func writtenEnd(of segment: LogSegment) -> Int64 {
         segment === segments.active ? commit.pendingPosition : segment.readableByteCount
     }
 
-    /// - Parameter passesEmptyBatch: whether the batch without records with which compaction lets a segment
-    ///   end is passed over where it would be all there is to read, as long as something comes behind it.
-    ///   librdkafka takes such an answer for a limit that is too small, and gives up after some of them.
+    /// Finds the slice for a read from `offset` up to `upperBound`.
+    /// - Parameter passesEmptyBatch: skips the empty batch that ends a compacted segment if it would be the
+    ///   whole result and more follows. librdkafka takes such a response as a sign of a fetch size that is
+    ///   too small, and gives up after a few.
     private func slice(
         from offset: Offset, to upperBound: Offset, maximumByteCount: Int, passesEmptyBatch: Bool
     ) throws(LogError) -> LogSlice? {
@@ -62,7 +63,7 @@ extension PartitionLog {
                 return try slice(
                     ofSegment: index, from: offset, start, end: end, maximumByteCount: maximumByteCount)
             }
-            // A batch whose offset is too low looks as if it were not there.
+            // No batch was found, which can also mean that damage has lowered a base offset.
             if let fault = try fault(inSegment: index, from: offset, upTo: end) {
                 throw fault.error(path: segment.filePath)
             }
@@ -75,7 +76,7 @@ extension PartitionLog {
         return nil
     }
 
-    /// Where the bytes that a reader may see end in a segment.
+    /// The position in a segment at which a read up to `upperBound` must end.
     private func endPosition(inSegment index: Int, upperBound: Offset) throws(LogError) -> Int64 {
         let segment = segments[index]
         let isActive = index == segments.count - 1
@@ -83,23 +84,23 @@ extension PartitionLog {
         if upperBound >= writtenEndOffset || (!isActive && segments[index + 1].baseOffset <= upperBound) {
             return writtenEnd
         }
-        // A high watermark or stable offset inside the segment: the batch that holds it begins where we must
-        // end.
+        // The high watermark or last stable offset is inside this segment: end before the batch that holds
+        // it.
         guard let bound = try locate(upperBound, in: segment, endPosition: writtenEnd) else {
             return writtenEnd
         }
         return bound.position
     }
 
-    /// A batch found: where it begins and what its header says, where it had to be read.
+    /// The position and base offset of a batch found by `locate`, with its header if that had to be read.
     struct LocatedBatch {
         let position: Int64
         let baseOffset: Offset
         let header: RecordBatchHeader?
     }
 
-    /// The first batch of the segment whose last offset is at least `offset`; nil when all before
-    /// `endPosition` end earlier.
+    /// The first batch of the segment whose last offset is at least `offset`; nil if there is none before
+    /// `endPosition`.
     func locate(_ offset: Offset, in segment: LogSegment, endPosition: Int64) throws(LogError)
         -> LocatedBatch?
     {
@@ -131,7 +132,7 @@ extension PartitionLog {
             let fault = try fault(inSegment: index, from: offset, upTo: position)
         {
             guard fault.position > start.position else { throw fault.error(path: segment.filePath) }
-            // The batches before it are sound.
+            // Return the intact batches before the fault.
             return try slice(
                 ofSegment: index, from: offset, start, end: fault.position, maximumByteCount: maximumByteCount
             )
@@ -153,14 +154,15 @@ extension PartitionLog {
             from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer)
     }
 
-    /// The last batch boundary at or below `target` (but behind the first batch), and the offset after it.
+    /// The last batch boundary at or below position `target`, and the offset there. Includes at least one
+    /// batch.
     private func boundary(
         inSegment index: Int, from start: LocatedBatch, notAbove target: Int64, end: Int64
     ) throws(LogError) -> (position: Int64, nextOffset: Offset) {
         let segment = segments[index]
-        // All there is: where it ends is known without a look, if it is the end of a segment or of the log.
+        // Everything fits. At the end of a segment or of the log, the next offset is known without a scan.
         if target >= end, let nextOffset = offsetAfter(end, inSegment: index) { return (end, nextOffset) }
-        // The batch at the entry may already pass the target; then the slice ends where that batch begins.
+        // The batch at the index entry may already exceed the target; the slice then ends before that batch.
         let entry = try segment.offsetIndex().floor(position: min(target, end - 1))
         var boundary = max(start.position, entry?.position ?? 0)
         var scanner = try segment.scanner(from: boundary, to: end, buffer: lane.scanBuffer)
@@ -178,7 +180,7 @@ extension PartitionLog {
         return (boundary, nextOffset)
     }
 
-    /// The offset after the bytes that end at `position`, where it is known without reading.
+    /// The offset at `position` if that is the end of the segment's written bytes; nil otherwise.
     private func offsetAfter(_ position: Int64, inSegment index: Int) -> Offset? {
         if index < segments.count - 1 {
             return position == segments[index].byteCount ? segments[index + 1].baseOffset : nil
@@ -230,8 +232,7 @@ extension PartitionLog {
     }
 
     private func search(_ segment: LogSegment, for timestamp: Timestamp) throws -> TimestampOffset? {
-        // The entry's batch is the first to reach its timestamp, so everything before it lies below the
-        // target.
+        // An index entry names the first batch to reach its timestamp, so all earlier batches are too old.
         let from =
             try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
             .offset
@@ -278,12 +279,12 @@ extension PartitionLog {
         }
     }
 
-    /// As `LogSegment.largestTimestamp`, of a part of the segment.
+    /// The largest timestamp among the segment's batches below `upperBound`, with its offset.
     private func largestTimestamp(
         of segment: LogSegment, below upperBound: Offset
     ) throws -> TimestampOffset? {
         var largest = try segment.timeIndex().floor(offset: upperBound - 1)
-        // What came between the entry and the next is not in the index.
+        // The time index is sparse, so scan the batches after the entry.
         let from = try segment.offsetIndex().floor(offset: largest?.offset ?? segment.baseOffset)
         var scanner = try segment.scanner(
             from: from?.position ?? 0, to: writtenEnd(of: segment), buffer: lane.scanBuffer)
@@ -294,7 +295,7 @@ extension PartitionLog {
         return largest
     }
 
-    /// Reads one whole batch into memory of its own.
+    /// Reads one whole batch into a new buffer and validates it.
     func loadBatch(_ header: RecordBatchHeader, at position: Int64, of file: any File) throws(LogError)
         -> IOBuffer
     {

@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// A promise about what a restart need not look at again.
+/// The offsets of a log that a checkpoint stores. Recovery does not scan below `recoveryPoint`.
 public struct RecoveryPoint: Sendable, Equatable {
     public let recoveryPoint: Offset
     public let logStartOffset: Offset
@@ -11,8 +11,8 @@ public struct RecoveryPoint: Sendable, Equatable {
 extension PartitionLog {
     // MARK: Producer state
 
-    /// Writes what is known of producers at `offset`, the log's end. A torn snapshot is noticed and rebuilt
-    /// from the log, so it is only synced where a checkpoint will rely on it.
+    /// Writes a producer snapshot at `offset`, the log end. Recovery detects a torn snapshot and rebuilds it
+    /// from the log, so `sync` is only needed if a checkpoint will rely on it.
     func writeProducerSnapshot(at offset: Offset, sync: Bool) throws(IOError) {
         guard snapshotOffset != offset else { return }
         invariant(
@@ -27,8 +27,8 @@ extension PartitionLog {
         noteSnapshot(at: offset)
     }
 
-    /// The snapshot is there. Those where segments begin stay, for a truncation to there; any other is
-    /// of no use once the next is relied on, and there is one with each checkpoint.
+    /// Records a new producer snapshot and marks the previous one for removal, because each checkpoint adds
+    /// one. Snapshots at segment base offsets are kept for truncations.
     func noteSnapshot(at offset: Offset) {
         if let old = snapshotOffset, old < offset, let index = segments.floorIndex(old),
             segments[index].baseOffset != old
@@ -45,7 +45,7 @@ extension PartitionLog {
         }
     }
 
-    /// Removes the snapshots that no recovery needs: those above `offset`.
+    /// Durably removes the producer snapshots above `offset`.
     func removeSnapshots(above offset: Offset) throws(IOError) {
         supersededSnapshots.removeAll { $0 > offset }
         let names = try place.openDirectory()
@@ -58,7 +58,7 @@ extension PartitionLog {
             if snapshotOffset == name.baseOffset { snapshotOffset = nil }
             removed = true
         }
-        // Offsets from here on will be given again: a snapshot of their former owners must not come back.
+        // These offsets will be reused: a crash must not bring back snapshots of the old batches.
         if removed { try names.sync() }
     }
 
@@ -66,8 +66,8 @@ extension PartitionLog {
     func rebuildProducers(upTo endOffset: Offset) throws(LogError) {
         let builder = ProducerStateBuilder(
             place: place, context: lane.scanContext, configuration: configuration, logger: logger)
-        // A crash may take the log start back to where it was checkpointed, and relies on a snapshot of this
-        // state then.
+        // Replay from the checkpointed log start if it is lower: a crash reverts the log start to it, and
+        // recovery then relies on a snapshot of this state.
         let built = try builder.build(
             segments: segments, logStartOffset: min(logStartOffset, checkpointedLogStartOffset),
             endOffset: endOffset)
@@ -79,8 +79,8 @@ extension PartitionLog {
     /// Forgets producers that have been silent for longer than `producer.id.expiration.ms`.
     public func removeExpiredProducers() { producers.removeExpired(now: lane.now) }
 
-    /// Asks for the verification with which a batch that may open a transaction is to be appended; nil when
-    /// the transaction is open here. See `ProducerStates.beginVerification`.
+    /// Begins the verification that a batch needs to open a transaction; nil if the transaction is already
+    /// open in this log. See `ProducerStates.beginVerification`.
     public func beginVerification(
         of producerID: ProducerID, epoch: ProducerEpoch, sequence: SequenceNumber, supportsEpochBump: Bool
     ) -> TransactionVerification? {
@@ -89,13 +89,13 @@ extension PartitionLog {
             supportsEpochBump: supportsEpochBump, now: lane.now)
     }
 
-    /// What the log knows of its producers (DescribeProducers).
+    /// The state of the log's producers, for DescribeProducers.
     public var producerEntries: [ProducerEntry] { producers.entries }
 
     // MARK: Leader epochs
 
-    /// From `offset` (by default the log's end) on, batches belong to `epoch`. Written down before a recovery
-    /// point above it is: until then a start finds it in the batches, and one without batches is of no use.
+    /// Starts leader epoch `epoch` at `startOffset`, by default the log end offset. The entry is written to
+    /// disk before the recovery point passes it; until then recovery finds the epoch in the batches.
     public func assignLeaderEpoch(_ epoch: LeaderEpoch, startOffset: Offset? = nil) throws(LogError) {
         try checkUsable()
         leaderEpochs.assign(epoch, startOffset ?? logEndOffset)
@@ -116,23 +116,24 @@ extension PartitionLog {
 
     // MARK: Checkpoints
 
-    /// Makes everything beside the log durable that a restart will rely on below the recovery point, and
-    /// returns what may be checkpointed. Does not wait for appends: the recovery point is what has been
+    /// Syncs the indexes, producer snapshot and leader epochs that recovery needs below the recovery point,
+    /// and returns the offsets to checkpoint. Does not wait for appends: the recovery point covers those
     /// synced so far.
     public func prepareCheckpoint() throws(LogError) -> RecoveryPoint {
         try prepareCheckpoint(syncedUpTo: nil)
     }
 
-    /// - Parameter point: a recovery point for which indexes and producers are on stable storage already.
+    /// Prepares a checkpoint, skipping work that a `CheckpointRound` has done.
+    /// - Parameter point: a recovery point whose indexes and producer snapshot are already durable, or nil.
     func prepareCheckpoint(syncedUpTo point: Offset?) throws(LogError) -> RecoveryPoint {
-        // Nothing is there that a restart could rely on, or everything.
+        // Nothing to sync: the log is either new and empty, or unchanged since a clean shutdown.
         if birth != nil || isUntouched {
             try checkUsable()
             return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
         }
         try checkChangeable()
         let recoveryPoint = point ?? commit.recoveryPoint
-        // Recovery does not read the epochs of batches below the recovery point.
+        // Write new epochs before the recovery point passes them, because recovery does not scan below it.
         if leaderEpochs.unwrittenFrom ?? recoveryPoint < recoveryPoint { try writeLeaderEpochs() }
         do {
             let active = segments.active
@@ -179,8 +180,8 @@ extension PartitionLog {
         return point
     }
 
-    /// Stops using the log without writing anything more: its directory failed or is about to be deleted.
-    /// Appends on their way are given up, and the observer is not told.
+    /// Closes the log without writing anything, because its directory has failed or is about to be deleted.
+    /// Pending appends are dropped without notifying the observer.
     public func abandon() {
         cancelCleaning()
         endUse()
@@ -198,7 +199,7 @@ extension PartitionLog {
         for segment in segments.all.dropLast() { segment.releaseUnused() }
     }
 
-    /// Exchanges the settings; they hold for what comes.
+    /// Replaces the log's settings; they apply to later operations.
     public func updateConfiguration(_ configuration: LogConfiguration) {
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds

@@ -3,17 +3,16 @@ public import RecordFormat
 internal import SystemIO
 
 extension PartitionLog {
-    /// Where the first hole begins that recovery has found in the log. Truncating to it removes all damage.
+    /// The first offset that recovery found damaged or missing. Truncating to it removes all damage.
     public var firstDamagedOffset: Offset? {
         damage.isEmpty ? nil : segments.all.lazy.compactMap(\.firstDamagedOffset).first
     }
 
-    /// Removes everything from `offset` on, durably: what a follower does when its leader's log parted from
-    /// its own. Leader epochs that began there or later are forgotten, also where no record is removed.
+    /// Durably removes all records from `offset` on, as a follower does when its log diverges from the
+    /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
     ///
-    /// The log ends with its last batch then, so it may end earlier: a batch that holds `offset` is removed
-    /// whole, and of a gap that compaction or damage left before `offset` nothing stays, because no restart
-    /// would find it.
+    /// The log then ends after its last remaining batch, which may be below `offset`: a batch that contains
+    /// `offset` is removed whole, and a trailing gap from compaction or damage would not survive a restart.
     /// - Returns: the new log end offset.
     @discardableResult
     public func truncate(to offset: Offset) throws(LogError) -> Offset {
@@ -33,7 +32,7 @@ extension PartitionLog {
             return logEndOffset
         }
         let endOffset = try cut(at: offset).endOffset
-        // A log may start inside a batch, or a gap; when that goes, nothing is left.
+        // The log start offset may lie inside the removed batch or gap; then no record is left.
         let leavesNothing = endOffset < logStartOffset
         try recoveryPointKeeper?.lowerRecoveryPoint(
             of: self, to: leavesNothing ? .zero : endOffset)
@@ -52,19 +51,18 @@ extension PartitionLog {
         return logEndOffset
     }
 
-    /// Where a truncation cuts.
+    /// The segment and file position at which a truncation cuts the log.
     private struct Cut {
         let segmentIndex: Int
         let position: Int64
-        /// The offset after the last batch that stays; a segment without one begins where the one before
-        /// ends.
+        /// The offset after the last remaining batch, or the segment's base offset if none remains in it.
         let endOffset: Offset
     }
 
     private func cut(at offset: Offset) throws(LogError) -> Cut {
         let index = segments.floorIndex(offset) ?? 0
         let segment = segments[index]
-        // What was lost on its way to the disk begins where the written bytes end; it cannot be scanned.
+        // Appends lost by a failed write begin at the end of the written bytes, and cannot be scanned.
         if offset == writtenEndOffset, segment === segments.active {
             return Cut(segmentIndex: index, position: commit.pendingPosition, endOffset: offset)
         }
@@ -82,7 +80,7 @@ extension PartitionLog {
         return endOffset
     }
 
-    /// The truncation itself. Nothing is in flight.
+    /// Truncates the files and the derived state to `offset`. No write or sync may be in flight.
     func cutBack(to offset: Offset) throws(LogError) {
         cutTarget = offset
         cutCount += 1
@@ -104,7 +102,7 @@ extension PartitionLog {
         }
     }
 
-    /// Timestamps behind the last time index entry are only in the batches.
+    /// Rescans the batches after the last index entry to restore the segment's largest timestamp.
     private func rescanTail(of segment: LogSegment) throws {
         let from = try segment.offsetIndex().lastEntry?.position ?? 0
         var scanner = BatchScanner(
@@ -116,8 +114,8 @@ extension PartitionLog {
         }
     }
 
-    /// Brings all that is derived from the batches in line with the new end of the log. What takes room on
-    /// the disk comes last: where there is none, what is known is right all the same.
+    /// Adjusts offsets, leader epochs and producer state to the truncated log. Steps that need disk space
+    /// come last, so that the in-memory state is correct even if the disk is full.
     private func finishCut(at endOffset: Offset, file: any File, position: Int64) throws {
         commit.reset(file: file, position: position, endOffset: endOffset)
         highWatermark = min(highWatermark, endOffset)
@@ -126,16 +124,19 @@ extension PartitionLog {
         leaderEpochs.truncateFromEnd(endOffset)
         try removeSnapshots(above: endOffset)
         try rebuildProducers(upTo: endOffset)
-        // Offsets are given again, perhaps in the same epoch: no start may find there what was cut off.
+        // Write the epochs now: offsets are reused, maybe in the same epoch, and recovery must not see old
+        // ones.
         if leaderEpochs.isDirty { try writeLeaderEpochs() }
     }
 
-    /// Drops everything and goes on, empty, at `offset`: a follower whose leader has nothing before it.
+    /// Deletes all records and restarts the log, empty, at `offset`. For a follower whose leader has no
+    /// earlier records.
     public func truncateFullyAndStart(at offset: Offset) throws(LogError) {
         try checkChangeable()
         do {
             try commit.drain()
-            // A crash may leave no segment, and the log then begins where its start was checkpointed.
+            // Reset the recovery point first: after a crash with no segment left, the log restarts at its
+            // checkpointed start offset.
             try recoveryPointKeeper?.lowerRecoveryPoint(of: self, to: .zero)
             try startAnew(at: offset)
         } catch {
@@ -143,8 +144,8 @@ extension PartitionLog {
         }
     }
 
-    /// The new beginning itself, or what is left to do of one that a full disk interrupted. Nothing is in
-    /// flight.
+    /// Replaces all segments with an empty one at `offset`, or resumes that after a full disk interrupted it.
+    /// No write or sync may be in flight.
     func startAnew(at offset: Offset) throws {
         startTarget = offset
         cutTarget = nil
@@ -152,12 +153,12 @@ extension PartitionLog {
         readPositions.removeAll()
         cancelCleaning()
         copyInProgress?.noteTruncation(to: .zero)
-        // A start that finds no segment has the log begin where the checkpoint says: not below what was given
-        // out.
+        // Checkpoint a higher log start first. After a crash with no segment left, the log restarts there,
+        // and must not reuse offsets that were already assigned.
         if offset > checkpointedLogStartOffset { try writeLogStart(offset) }
-        // What is known of producers goes before the batches, without which it must not be believed.
+        // Delete producer snapshots first: after a crash, none may describe batches that are gone.
         try removeSnapshots(above: Offset(-1))
-        // The list keeps the segments until there is another: a log is never without one.
+        // Only the files are removed here: `segments` must never be empty, so it is replaced below.
         try removeFiles(of: segments.all)
         leaderEpochs.removeAll()
         try writeLeaderEpochs()
@@ -175,7 +176,7 @@ extension PartitionLog {
         cleaning.noteTruncation(to: .zero)
         commit.reset(file: file, position: 0, endOffset: offset, syncedEndOffset: offset)
         producers.removeAll(endOffset: offset)
-        // With a start above the log's end the next opening would drop what is appended from here on.
+        // Lower the checkpointed log start: if it stayed above the log end, recovery would drop new appends.
         if offset < max(checkpointedLogStartOffset, notedLogStartOffset) { try writeLogStart(offset) }
         startTarget = nil
     }
@@ -187,8 +188,8 @@ extension PartitionLog {
         notedLogStartOffset = offset
     }
 
-    /// Removes the segments from `first` on with their files, the last one first: what fails half way is gone
-    /// on with.
+    /// Removes the segments from index `first` on with their files, the last one first, so that a retry can
+    /// resume after a failure.
     private func removeSegments(from first: Int) throws(IOError) {
         while segments.count > first {
             try removeFiles(of: [segments.active])
@@ -196,8 +197,8 @@ extension PartitionLog {
         }
     }
 
-    /// Removes segments' files at once: suffix truncation, whose offsets will be given again, must not leave
-    /// them. The last segment goes first, and each durably before the next, so that a crash leaves no hole.
+    /// Removes segments' files without delay, because a truncation reuses their offsets. Removes the last
+    /// segment first and syncs after each, so that a crash leaves no hole.
     private func removeFiles(of removed: [LogSegment]) throws(IOError) {
         let names = try place.openDirectory()
         for segment in removed.reversed() {
@@ -209,8 +210,8 @@ extension PartitionLog {
         }
     }
 
-    /// Moves the log start forward: records before `offset` are gone for readers at once, their segments'
-    /// files when `deleteOldSegments` finds them. Durable with the next checkpoint of log start offsets.
+    /// Advances the log start offset. Earlier records become unreadable at once, and `deleteOldSegments`
+    /// later deletes their segments. Durable with the next checkpoint of log start offsets.
     public func advanceLogStart(to offset: Offset) throws(LogError) {
         try checkUsable()
         guard offset <= highWatermark else {

@@ -1,13 +1,13 @@
 public import RecordFormat
 internal import SystemIO
 
-/// What a consumer with `read_committed` has still to read of a log.
+/// The records of a log that a `read_committed` consumer has not read yet.
 public struct UnreadRecords: Sendable, Equatable {
     public let count: Int64
-    /// The first of them; nil if there is none.
+    /// The first unread record; nil if there is none.
     public let first: RecordPlace?
 
-    /// Where a record is, and its time.
+    /// The offset and timestamp of a record.
     public struct RecordPlace: Sendable, Equatable {
         public let offset: Offset
         public let timestamp: Timestamp
@@ -27,15 +27,15 @@ public struct UnreadRecords: Sendable, Equatable {
 }
 
 extension PartitionLog {
-    /// Headers of batches that `unreadRecords` looks at: more of them are not worth the time of the lane.
+    /// The most batch headers that `unreadRecords` scans, to limit how long it blocks the lane.
     private static let headerLimit = 100
 
     /// The records from `offset` to the last stable offset that a consumer will get: no markers, no records
     /// of aborted transactions, and none that were deleted.
     ///
-    /// Each offset is taken for a record where the log has no gaps. Otherwise batches are looked at, up to a
-    /// limit, after which each offset counts.
-    /// - Parameter known: what `first` was for the same offset before; it saves the search.
+    /// In a log without gaps each offset counts as one record. Otherwise up to `headerLimit` batches are
+    /// scanned, and each offset after them counts as one record.
+    /// - Parameter known: `first` of an earlier result for the same offset, which saves the search.
     public func unreadRecords(
         from offset: Offset, known: UnreadRecords.RecordPlace? = nil
     ) throws(LogError) -> UnreadRecords {
@@ -43,7 +43,7 @@ extension PartitionLog {
         let end = min(lastStableOffset, writtenEndOffset)
         let start = max(offset, logStartOffset)
         guard start < end, var index = segments.floorIndex(start) else { return .none }
-        // Producers that have ended a transaction have left a marker.
+        // A producer with a coordinator epoch has written a transaction marker, which consumers do not see.
         let hasGaps =
             configuration.cleanupPolicy.contains(.compact)
             || producers.entries.contains { $0.coordinatorEpoch >= 0 }
@@ -65,10 +65,11 @@ extension PartitionLog {
         var headersLeft: Int
         var count: Int64 = 0
         var first: UnreadRecords.RecordPlace?
-        /// Looked up when a batch of a transaction comes.
+        /// The aborted transactions in the range, loaded at the first transactional batch.
         var aborted: [AbortedTransaction]?
     }
 
+    /// Counts the unread records in one segment.
     /// - Returns: whether the search is complete.
     private func look(in segment: LogSegment, _ search: inout UnreadSearch) throws(LogError) -> Bool {
         let writtenEnd = writtenEnd(of: segment)
@@ -94,7 +95,7 @@ extension PartitionLog {
         }
     }
 
-    /// Whether consumers get nothing of a batch.
+    /// Whether consumers skip the batch, because it is empty, a control batch or aborted.
     private func isUnseen(
         _ header: RecordBatchHeader, _ search: inout UnreadSearch
     ) throws(LogError) -> Bool {
@@ -109,8 +110,8 @@ extension PartitionLog {
         } ?? false
     }
 
-    /// Looks into a batch: one that the consumer has read a part of, or whose header does not have the time
-    /// of its first record.
+    /// Counts the unread records of a batch one by one. Needed if the consumer has read part of the batch, or
+    /// if its header lacks the first record's timestamp.
     private func countRecords(
         of header: RecordBatchHeader, at position: Int64, of file: any File, _ search: inout UnreadSearch
     ) throws(LogError) {
@@ -142,10 +143,10 @@ extension PartitionLog.UnreadSearch {
                 offset: header.baseOffset, timestamp: isStamped ? header.maxTimestamp : header.baseTimestamp)
     }
 
-    /// Counts the offsets behind a batch.
+    /// Counts every offset after the batch as one record, without scanning further.
     fileprivate mutating func takeRest(after header: RecordBatchHeader) {
         count += max(end - header.nextOffset, 0)
-        // Nothing was found up to the limit: what follows is taken for records.
+        // If the scan found no record, assume that the next offset holds the first one.
         first = first ?? .init(offset: header.nextOffset, timestamp: .none)
     }
 }

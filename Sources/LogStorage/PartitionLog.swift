@@ -2,11 +2,11 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// Told about the progress of a log, on its lane. Several appends may be reported by one call.
+/// Receives the progress of a log, on its lane. One call may report several appends.
 public protocol PartitionLogObserver: AnyObject {
     /// `writtenEndOffset` or `syncedEndOffset` grew, or retention moved `logStartOffset`.
     func logAdvanced(_ log: PartitionLog)
-    /// Appends from `offset` on, which had been taken, did not reach the disk and are not in the log.
+    /// The accepted appends from `offset` on could not be written and are no longer in the log.
     func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError)
 
     /// Whether compaction has to keep expired tombstones and transaction markers for now.
@@ -14,11 +14,11 @@ public protocol PartitionLogObserver: AnyObject {
 }
 
 extension PartitionLogObserver {
-    /// Only the leader of a replicated partition has a reason.
+    /// False by default: only the leader of a replicated partition needs to defer purging.
     public var defersPurging: Bool { false }
 }
 
-/// Keeps the checkpoints of a log directory from saying of a log what does not hold any more.
+/// Updates the checkpoint files of a log directory when a truncation would make them wrong.
 public protocol RecoveryPointKeeper: AnyObject {
     /// On return no checkpoint on disk names a recovery point of `log` above `offset`.
     func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError)
@@ -26,7 +26,7 @@ public protocol RecoveryPointKeeper: AnyObject {
     func writeLogStart(of log: PartitionLog, at offset: Offset) throws(LogError)
 }
 
-/// The durable, ordered log of one partition: the front door of the storage engine.
+/// The durable, ordered log of one partition, and the main entry point of the storage engine.
 ///
 /// Owned by one lane; every call comes from the lane's thread. Offsets of a log, each at most the next:
 ///
@@ -44,7 +44,7 @@ public final class PartitionLog {
     public let directory: LogDirectory
     public weak var observer: (any PartitionLogObserver)?
 
-    /// Asked before a truncation.
+    /// Lowers the log's checkpointed offsets before a truncation.
     public weak var recoveryPointKeeper: (any RecoveryPointKeeper)?
 
     let lane: LogLane
@@ -52,51 +52,54 @@ public final class PartitionLog {
     let logger: Logger
     var segments: SegmentList
     var producers: ProducerStates
-    /// How many times appends were lost.
+    /// The number of write or sync failures that have lost appends.
     private var lossCount = 0
     var leaderEpochs: LeaderEpochCache
-    /// Set right after `init`; the two refer to each other.
+    /// Writes and syncs the log's appends, and reports back through `commitOwner`.
     var commit: GroupCommit
     /// Offset of the newest producer snapshot on disk, so that an unchanged state is not written twice.
     var snapshotOffset: Offset?
-    /// Snapshots that stand behind newer ones and are removed once a checkpoint relies on those.
+    /// The offsets of outdated producer snapshots, which are removed once a checkpoint relies on a newer one.
     var supersededSnapshots: [Offset] = []
-    /// How many times something was taken away that a checkpoint under way may rely on: the log's tail, or
-    /// snapshots of producers.
+    /// Counts truncations and removals of producer snapshots, which invalidate a checkpoint in progress.
     var cutCount = 0
-    /// Files of deleted segments that wait for their delay.
+    /// Files of deleted segments that wait for `file.delete.delay.ms` before they are removed.
     var deletedFiles = DeletedFiles()
-    /// What recovery found broken and left in place.
+    /// The damage that recovery found in the log and left in place.
     public internal(set) var damage: [LogDamage] = []
     var isClosed = false
-    /// Until the first change: see `settle`.
+    /// Set while a new log's files are not yet durable; `settle` syncs them before the first change.
     var birth: PendingLogCreation?
-    /// The files are as they were closed in order.
+    /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched: Bool
-    /// Where a truncation that has begun and not ended is to end.
+    /// The target offset of an unfinished truncation, for example one that a full disk has interrupted.
     var cutTarget: Offset?
-    /// Where the log is to begin anew, empty, once there is room for that; until then nothing can be read.
+    /// The new start offset of an unfinished full truncation. Reads fail until disk space allows finishing
+    /// it.
     var startTarget: Offset?
-    /// When the oldest append came that no sync was asked for, at the latest, on the monotonic clock;
-    /// kept for `flush.ms` only.
+    /// The monotonic time of the oldest append that `flush.ms` has not yet requested a sync for. Only tracked
+    /// if `flush.ms` is set.
     private var unsyncedSinceMilliseconds: UInt64?
-    /// Where the last reads ended: sequential readers go on there without a search.
+    /// Caches the file positions where recent reads ended, so that sequential reads need no index lookup.
     var readPositions = ReadPositions()
 
-    /// What the recovery point checkpoint on disk says at least. Compaction stays below it: recovery takes a
-    /// gap above it for a tail that was lost.
+    /// A lower bound of the recovery point checkpointed on disk. Compaction stays below it, because recovery
+    /// would mistake a gap above it for a lost tail.
     public internal(set) var checkpointedRecoveryPoint: Offset
-    /// What the log start checkpoint on disk says at least: no start brings records below it back.
+    /// A lower bound of the log start offset checkpointed on disk. Records below it never return after a
+    /// crash.
     var checkpointedLogStartOffset: Offset
-    /// What it will say at least when it is written next.
+    /// A lower bound of the log start offset that the next checkpoint will write.
     var notedLogStartOffset: Offset
-    /// How far the log is compacted, and the round that is at it.
+    /// The log's compaction state: the first dirty offset and the running round.
     var cleaning = CleaningState()
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.
     var copyInProgress: CopyInProgress?
-    /// No tombstone or transaction marker from this offset on was purged; see PartitionLog+Purging.swift.
+    /// The offset below which compaction may have removed expired tombstones or transaction markers; see
+    /// PartitionLog+Purging.swift.
     public internal(set) var purgedEndOffset: Offset
-    /// Counts the compacted segments that have purged something since the log was opened.
+    /// The number of compacted segments, since the log was opened, that dropped expired tombstones or
+    /// markers.
     public internal(set) var purgeCount = 0
 
     /// The first offset that readers may ask for.
@@ -104,7 +107,7 @@ public final class PartitionLog {
     /// The offset up to which all in-sync replicas have the log; moved by `advanceHighWatermark`.
     public internal(set) var highWatermark: Offset
 
-    /// Puts a log together from what `LogRecovery` found.
+    /// Creates a log from the result of `LogRecovery`.
     init(
         partition: TopicPartition, configuration: LogConfiguration, lane: LogLane, place: LogPlace,
         contents: RecoveredLog
@@ -140,18 +143,18 @@ public final class PartitionLog {
         }
         commitOwner = owner
         owner.log = self
-        // Logs that were made, or opened, together are not to roll together.
+        // Add jitter, so that logs created or opened together do not all roll at the same time.
         segments.active.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
     }
 
-    /// Passes the group commit's news on to the log, which cannot be given out before it is whole.
+    /// Forwards callbacks from `GroupCommit` to the log, because `init` cannot pass `self` to it.
     private let commitOwner: CommitOwner
 
     /// The offset that the next record will get (LEO).
     public var logEndOffset: Offset { commit.queuedEndOffset }
-    /// Readers see everything before this.
+    /// The end offset of the written records, which are visible to reads.
     public var writtenEndOffset: Offset { commit.writtenEndOffset }
-    /// Everything before this is on stable storage.
+    /// The end offset of the records that are on stable storage.
     public var syncedEndOffset: Offset { commit.syncedEndOffset }
     /// The first offset that `read_committed` readers may not see yet (LSO).
     public var lastStableOffset: Offset {
@@ -164,7 +167,7 @@ public final class PartitionLog {
     public var latestLeaderEpoch: LeaderEpoch? { leaderEpochs.latest?.epoch }
     public var path: String { place.path }
 
-    /// Moves the high watermark forward to `offset`, at most to what is written.
+    /// Advances the high watermark to `offset`, but not beyond `writtenEndOffset`.
     public func advanceHighWatermark(to offset: Offset) {
         let target = min(offset, commit.writtenEndOffset)
         guard target > highWatermark else { return }
@@ -172,17 +175,18 @@ public final class PartitionLog {
         producers.onHighWatermarkUpdated(target)
     }
 
-    /// The checkpoints with `point` for this log are durable.
+    /// Tells the log that `point` is durably checkpointed, so that it can drop older epochs and snapshots.
     public func noteCheckpointed(_ point: RecoveryPoint) throws(LogError) {
         checkpointedRecoveryPoint = point.recoveryPoint
         checkpointedLogStartOffset = point.logStartOffset
-        // Not before: after a crash the log starts where the checkpoint says, and has to know its epochs from
-        // there.
+        // Drop old epochs only now: a crash reverts the log start to the checkpoint, and the epochs from
+        // there on must still be known.
         if leaderEpochs.truncateFromStart(point.logStartOffset) { try writeLeaderEpochs() }
         do { try removeSupersededSnapshots() } catch { throw directory.writeFailed(error) }
     }
 
-    /// For what changes the log: as `checkUsable`, and what a full disk interrupted is finished first.
+    /// Call before any change to the log. Throws if the log is closed or offline, makes a new log durable,
+    /// and finishes a truncation that a full disk has interrupted.
     func checkChangeable() throws(LogError) {
         try checkOpen()
         isUntouched = false
@@ -191,7 +195,8 @@ public final class PartitionLog {
     }
 
     private func finishInterrupted() throws(LogError) {
-        // Not without the requests under way: left to the next call that may wait for them.
+        // Requests in flight must complete first, and this thread may not wait for them: a later call
+        // retries.
         if lane.isQueueAway && !commit.isIdle { throw .noSpace(path: directory.path) }
         do {
             if !commit.hasFailed { try commit.drain() }
@@ -215,17 +220,17 @@ public final class PartitionLog {
         try directory.checkOnline()
     }
 
-    // MARK: Appends on their way to the disk
+    // MARK: Writing and syncing appends
 
-    /// Writes, or sends on its way, what has been appended since the last flush. The lane calls it.
+    /// Writes or submits the appends since the last flush. Called by the lane.
     /// - Returns: whether a sync was held back; see `GroupCommit.flush`.
     func flush(holdsSync: Bool) -> Bool { commit.flush(holdsSync: holdsSync) }
 
-    /// Asks for everything appended so far to be synced; the observer hears of it. Nothing happens before the
-    /// lane's next `flush`.
+    /// Requests a sync of all appends so far. The lane's next `flush` starts it, and the observer is notified
+    /// when it completes.
     public func requestSync() { commit.requestSync() }
 
-    /// Something has been appended: `flush.messages` and `flush.ms` may ask for a sync of their own.
+    /// Called after each append; requests a sync if `flush.messages` or `flush.ms` requires one.
     func noteUnsynced() {
         if commit.queuedEndOffset - commit.syncedEndOffset >= configuration.flushRecordCount {
             commit.requestSync()
@@ -235,8 +240,7 @@ public final class PartitionLog {
         if unsyncedSinceMilliseconds == nil { unsyncedSinceMilliseconds = lane.monotonicMilliseconds }
     }
 
-    /// Asks for a sync where an append would have waited for `flush.ms` by `milliseconds` of the monotonic
-    /// clock.
+    /// Requests a sync if an unsynced append would exceed `flush.ms` by the monotonic time `milliseconds`.
     func flushOverdue(by milliseconds: UInt64) {
         guard let since = unsyncedSinceMilliseconds else { return }
         guard commit.syncedEndOffset < commit.queuedEndOffset else {
@@ -249,8 +253,8 @@ public final class PartitionLog {
         commit.requestSync()
     }
 
-    /// Waits until everything appended so far is on stable storage; what observers append meanwhile may not
-    /// be. Throws when some of it found no room.
+    /// Blocks until all appends so far are durable, except those that observers add meanwhile. Throws if an
+    /// append was lost because the disk is full.
     public func syncNow() throws(LogError) {
         try checkChangeable()
         let lossesBefore = lossCount
@@ -258,8 +262,8 @@ public final class PartitionLog {
         guard lossCount == lossesBefore else { throw .noSpace(path: directory.path) }
     }
 
-    /// Waits until everything is on stable storage that has been appended and not lost since. Throws when the
-    /// loss could not be taken back yet.
+    /// Blocks until all appends that were not lost are durable. Throws if the truncation after lost appends
+    /// is still pending.
     func drainAndSync() throws(LogError) {
         do {
             commit.requestSync()
@@ -286,7 +290,7 @@ public final class PartitionLog {
                 LogField("partition", partition), LogField("fromOffset", lostFrom), LogField("reason", error),
             ])
         if directory.failure == nil, startTarget == nil {
-            // A full disk: what did not reach the file is taken back, the log goes on when there is room.
+            // The disk is full: truncate the unwritten appends. The log continues once there is space.
             try? cutBack(to: lostFrom)
         }
         observer?.logLostAppends(self, from: lostFrom, because: reason)
@@ -297,11 +301,11 @@ public final class PartitionLog {
         commit.abandon()
     }
 
-    /// The group commit's owner. A completion may come after the log is gone, because the queue holds the
-    /// group commit; then there is no log to tell.
+    /// Forwards callbacks from `GroupCommit` to the log. The append queue retains the group commit, so a
+    /// completion may arrive after the log is deallocated; it is then ignored.
     private final class CommitOwner: GroupCommitOwner {
-        /// Taken back by the log when it goes. Not weak: an object that something refers to weakly counts all
-        /// its references the slow way, which a log does for each append.
+        /// The log, which clears this in its `deinit`. Not weak: a weak reference moves the log's reference
+        /// counts to a slower side table, which would slow down every append.
         unowned(unsafe) var log: PartitionLog?
 
         func groupCommitAdvanced() {
@@ -318,7 +322,7 @@ public final class PartitionLog {
     }
 }
 
-/// Bytes that are no valid batch where one must be, left in place and reported.
+/// A place in a segment file where recovery expected a valid batch and found none. The bytes are kept.
 public struct LogDamage: Sendable, Equatable {
     public let path: String
     public let position: Int64
@@ -346,8 +350,8 @@ struct ReadPositions {
         return nil
     }
 
-    /// Remembers that a batch with base offset at least `offset` begins at `position`; replaces the entry of
-    /// the reader that came from `previous`, else the oldest.
+    /// Caches that a batch with base offset at least `offset` begins at `position`. Replaces the entry for
+    /// `previous`, where this read began, or else the oldest entry.
     mutating func note(
         _ offset: Offset, position: Int64, inSegment baseOffset: Offset, after previous: Offset
     ) {
@@ -360,6 +364,6 @@ struct ReadPositions {
         entries[slot] = Entry(segmentBaseOffset: baseOffset, offset: offset, position: position)
     }
 
-    /// Truncation and compaction move bytes.
+    /// Clears the cache. Needed after truncation and compaction, which change file positions.
     mutating func removeAll() { entries = InlineArray(repeating: Entry()) }
 }

@@ -1,7 +1,7 @@
 public import RecordFormat
 
-/// Values by partition, which are gone through in an order that follows from the changes alone. That of a
-/// dictionary is another one in each run, and what depends on it cannot be replayed.
+/// A dictionary keyed by partition with a deterministic iteration order. The order of a Swift dictionary
+/// differs from run to run, so simulations could not be replayed.
 public struct PartitionTable<Value>: Sequence {
     // Not private, so that the table is specialized for its values in other modules too: it is used for each
     // batch.
@@ -14,7 +14,7 @@ public struct PartitionTable<Value>: Sequence {
     public var isEmpty: Bool { entries.isEmpty }
     @inlinable public var values: some RandomAccessCollection<Value> { entries.lazy.map { $0.value } }
 
-    /// The entries in their order.
+    /// Iterates over the entries in the table's deterministic order.
     public func makeIterator() -> IndexingIterator<[(key: TopicPartition, value: Value)]> {
         entries.makeIterator()
     }
@@ -38,8 +38,8 @@ public struct PartitionTable<Value>: Sequence {
         }
     }
 
-    /// As the subscript, without hashing the name of the topic if the entry is where it was found last.
-    /// - Parameter hint: any number; afterwards the place of the entry, if there is one.
+    /// Looks up a value like the subscript, but avoids hashing the topic name if `hint` is the entry's index.
+    /// - Parameter hint: may be any number; set to the entry's index if it is found.
     @inlinable public func value(of partition: TopicPartition, hint: inout Int) -> Value? {
         if !entries.indices.contains(hint) || entries[hint].key.partition != partition.partition
             || entries[hint].key.topic != partition.topic
@@ -50,7 +50,7 @@ public struct PartitionTable<Value>: Sequence {
         return entries[hint].value
     }
 
-    /// The last entry takes the place of the one that goes.
+    /// Removes and returns a partition's value. The last entry moves into the freed slot.
     @inlinable @discardableResult
     public mutating func removeValue(forKey partition: TopicPartition) -> Value? {
         guard let place = places.removeValue(forKey: partition) else { return nil }

@@ -2,20 +2,19 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// What a log that was just made, and has never held a record, has not brought to stable storage.
+/// The state of a new log that has never held a record and whose files are not yet durable.
 ///
-/// Thousands of partitions may be made by one request, and most of them get their first record much later:
-/// none of their files is synced before. A crash leaves any of them, or none; a start makes the log anew
-/// then, for the metadata know of it. Whatever is about to change the log calls `PartitionLog.settle` first,
-/// and with that the name of the log's directory, those of its files and the ID of its topic are durable.
+/// One request may create thousands of partitions, most of which get their first record much later, so their
+/// files are not synced before that. A crash may lose any of the files; startup then recreates the log from
+/// the cluster metadata. Every change to the log first calls `PartitionLog.settle`, which makes the log's
+/// directory, its file names and its topic ID durable.
 struct PendingLogCreation {
-    /// What `partition.metadata` says, not durably yet; nil: there is no such file.
+    /// The topic ID in the unsynced `partition.metadata`; nil if that file was not written.
     var topicID: TopicID?
-    /// Counts the directories made in the log directory: theirs is synced for all that came before.
+    /// The sequence number of the log's directory, to pass to `LogDirectory.syncChildren`.
     let number: Int
 
-    /// Whether a directory with these files holds no more than a log before its first record, or a part of
-    /// it.
+    /// Whether `names` lists only files of a new, empty log. Some of those files may be missing.
     static func isUnused(_ directory: String, _ names: [String], _ fileSystem: any FileSystem) throws -> Bool
     {
         for name in names
@@ -30,12 +29,12 @@ struct PendingLogCreation {
 }
 
 extension PartitionLog {
-    /// Makes durable what belongs to the log before its first record.
+    /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
     func settle() throws(LogError) {
         guard let birth else { return }
         do {
             if let topicID = birth.topicID {
-                // With its name go those of the other files.
+                // This write syncs the directory, which also makes the other files' names durable.
                 try PartitionMetadata(topicID: topicID).write(
                     to: LogLayout.path(place.path, LogLayout.partitionMetadata), place.fileSystem)
             } else {
@@ -50,7 +49,7 @@ extension PartitionLog {
 }
 
 extension LogPlace {
-    /// Says which topic a log is of that has never held a record.
+    /// Writes the topic ID of a new log to `partition.metadata`, without a sync.
     func note(_ topicID: TopicID) throws(IOError) {
         try PartitionMetadata(topicID: topicID).writeUnsynced(
             to: LogLayout.path(path, LogLayout.partitionMetadata), fileSystem)
@@ -58,7 +57,7 @@ extension LogPlace {
 }
 
 extension LogRecovery {
-    /// A log that has never held a record. Nothing is synced.
+    /// Sets up an empty log that has never held a record. Syncs nothing.
     mutating func begin(_ birth: PendingLogCreation) throws -> RecoveredLog {
         let base = opening.logStartOffset ?? .zero
         log.segments.append(try firstSegment(at: base))
@@ -74,7 +73,7 @@ extension LogRecovery {
         return log
     }
 
-    /// The files that are there, where they are all there and empty, or new ones in their place.
+    /// Opens the first segment's files if all exist and are empty; otherwise creates them.
     private func firstSegment(at base: Offset) throws(IOError) -> LogSegment {
         let names = Set(entries.map(\.name))
         let kinds = [LogFileKind.log, .offsetIndex, .timeIndex]
@@ -88,7 +87,7 @@ extension LogRecovery {
             baseOffset: base, place: place, configuration: opening.configuration, now: context.now, jitter: 0)
     }
 
-    /// Whether the log is unused, and no checkpoint names it.
+    /// Whether the log has never held a record and has no checkpointed offsets.
     func wasNeverUsed() throws -> Bool {
         guard opening.recoveryPoint == nil, opening.logStartOffset == nil else { return false }
         return try PendingLogCreation.isUnused(place.path, entries.map(\.name), fileSystem)

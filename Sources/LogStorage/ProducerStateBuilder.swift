@@ -15,15 +15,15 @@ struct ProducerStateBuilder {
     }
 
     /// - Parameters:
-    ///   - endOffset: where the state is wanted; batches from here on are not looked at.
-    ///   - mayHaveSnapshots: false: the directory has none, so it need not be looked at.
-    ///   - rebuildFrom: transaction indexes lack what ended at or after this offset; it is added on the way.
+    ///   - endOffset: the offset at which to build the state; later batches are ignored.
+    ///   - mayHaveSnapshots: pass false if the directory has no snapshots, to skip listing it.
+    ///   - rebuildFrom: aborts from this offset on are missing from the transaction indexes and are added.
     func build(
         segments: SegmentList, logStartOffset: Offset, endOffset: Offset, rebuildFrom: Offset? = nil,
         mayHaveSnapshots: Bool = true
     ) throws(LogError) -> Result {
         let newest = min(endOffset, rebuildFrom ?? endOffset)
-        // What came between an older snapshot and the first batch nobody knows any more.
+        // Snapshots below the first segment are unusable, because the batches after them are deleted.
         let oldest = segments.first?.baseOffset ?? .zero
         var result = withoutSnapshot(logStartOffset)
         if mayHaveSnapshots {
@@ -77,7 +77,7 @@ struct ProducerStateBuilder {
             expirationMilliseconds: configuration.producerIDExpirationMilliseconds, logger: logger)
     }
 
-    /// The entries of a snapshot; nil when it is damaged, in which case it is removed: the log knows better.
+    /// Reads a producer snapshot. A damaged one is removed and nil returned; the state is then rebuilt.
     private func load(_ offset: Offset) throws(IOError) -> [ProducerEntry]? {
         let path = place.filePath(.producerSnapshot, offset)
         let file = try place.fileSystem.open(path, .read)
@@ -100,8 +100,8 @@ struct ProducerStateBuilder {
         }
     }
 
-    /// More than a snapshot of the largest number of producers takes, so that a damaged size allocates
-    /// nothing.
+    /// The largest snapshot file that is read, so that a damaged size cannot cause a huge allocation. Larger
+    /// than a snapshot with the maximum number of producers.
     static let maximumSnapshotByteCount: Int64 = 256 << 20
 
     private func replay(
@@ -130,7 +130,7 @@ struct ProducerStateBuilder {
                 producers.update(header)
                 continue
             }
-            // The index of a segment that was not read anew has it.
+            // Add an abort to the transaction index only if the segment was rescanned and the index lacks it.
             let indexEnd = try isRebuilt ? segment.transactionIndex.lastEntry()?.lastOffset : nil
             let isMissing =
                 rebuildFrom.map { header.baseOffset >= $0 } ?? false

@@ -2,7 +2,7 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// What recovery puts into a `PartitionLog`.
+/// The result of recovery, from which a `PartitionLog` is created.
 struct RecoveredLog {
     var segments = SegmentList()
     var producers = ProducerStates()
@@ -12,14 +12,14 @@ struct RecoveredLog {
     var logStartOffset = Offset.zero
     var logEndOffset = Offset.zero
     var purgedEndOffset = Offset.zero
-    /// Everything below is on stable storage when `syncs` are done.
+    /// All records below this offset are durable once `syncs` has been performed.
     var recoveryPoint = Offset.zero
     var syncs = RecoverySyncs()
     /// Set for a log that has never held a record.
     var birth: PendingLogCreation?
-    /// The files are as they were closed in order.
+    /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched = false
-    /// What the checkpoints said.
+    /// The recovery point read from the checkpoint file, capped at the log end offset.
     var checkpointedRecoveryPoint = Offset.zero
     var checkpointedLogStartOffset = Offset.zero
 }
@@ -27,7 +27,7 @@ struct RecoveredLog {
 /// A log that was recovered and waits for its lane. Handed from the thread that recovered it to that of the
 /// lane.
 public struct RecoveredPartition: @unchecked Sendable {
-    // @unchecked: whoever makes it lets go of it, and only one takes it up.
+    // @unchecked: the creating thread keeps no reference, and exactly one lane adopts the value.
     public let opening: LogOpening
     public let directory: LogDirectory
     let place: LogPlace
@@ -35,17 +35,17 @@ public struct RecoveredPartition: @unchecked Sendable {
 
     public var damage: [LogDamage] { contents.damage }
 
-    /// There is something that `sync` has to do before the log is used.
+    /// Whether `sync` must be called before the log is used.
     var needsSync: Bool { !contents.syncs.isEmpty }
 
-    /// On return what recovery has left is on stable storage. Any thread.
+    /// Makes the recovered files durable. Runs on any thread.
     mutating func sync() throws(LogError) {
         try directory.checkOnline()
         do { try contents.syncs.perform() } catch { throw directory.writeFailed(error) }
     }
 
-    /// Writes down which topic the log is of. Durable on return, or, for a log that has never held a record,
-    /// with the first one.
+    /// Writes the topic ID to `partition.metadata`. Durable on return, or, for a log that has never held a
+    /// record, with its first append.
     mutating func write(_ topicID: TopicID) throws {
         guard contents.birth == nil else {
             contents.birth?.topicID = topicID
@@ -57,15 +57,16 @@ public struct RecoveredPartition: @unchecked Sendable {
 }
 
 extension PartitionLog {
-    /// Opens a log, recovering what a crash left (see RecoveryTables.swift), or creates it; see
-    /// PendingLogCreation.swift for when it is durable.
+    /// Opens a log, with crash recovery if needed (see RecoveryTables.swift), or creates it.
+    /// PendingLogCreation.swift explains when a new log becomes durable.
     public static func open(
         _ opening: LogOpening, in directory: LogDirectory, lane: LogLane
     ) throws(LogError) -> PartitionLog {
         try PartitionLog(try recover(opening, in: directory, lane.scanContext), lane: lane)
     }
 
-    /// The part of opening that reads the disk; any thread, with a context of its own.
+    /// Recovers a log's files: the first step of opening it. Runs on any thread, with that thread's
+    /// `context`.
     public static func recover(
         _ opening: LogOpening, in directory: LogDirectory, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
@@ -74,7 +75,7 @@ extension PartitionLog {
         return recovered
     }
 
-    /// As `recover`, but for the syncs: `RecoveredPartition.sync` is to be called before the log is used.
+    /// Recovers a log's files without syncing them. Call `RecoveredPartition.sync` before the log is used.
     static func recoverUnsynced(
         _ opening: LogOpening, in directory: LogDirectory, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
@@ -89,7 +90,7 @@ extension PartitionLog {
         }
     }
 
-    /// The part of opening that binds the log to its lane.
+    /// Binds a recovered log to its lane: the second step of opening it.
     public convenience init(_ recovered: RecoveredPartition, lane: LogLane) throws(LogError) {
         try self.init(
             partition: recovered.opening.partition, configuration: recovered.opening.configuration,

@@ -1,26 +1,25 @@
 internal import SystemIO
 
-/// What the recovery of a log has changed, or found as a killed process left it, and not brought to stable
-/// storage: to be done before the log is used.
+/// The syncs that must follow a log's recovery before the log is used. They cover the files that recovery
+/// changed and those that a killed process left unsynced.
 ///
-/// Nothing of it has to come before anything else of it. A crash in between leaves a log that the next start
-/// recovers from the same recovery point: what lies above that is read again, and indexes of segments above
-/// it are made anew, whatever there is of them. So many logs are synced side by side.
+/// Their order does not matter, so many logs can be synced in parallel. After a crash in between, recovery
+/// starts from the same recovery point, rescans the records above it and rebuilds their indexes.
 struct RecoverySyncs {
     private var files: [any File] = []
     private var indexed: LogSegment?
-    /// The log's directory.
+    /// The log's directory, if it needs a sync.
     var names: (any OpenDirectory)?
 
     var isEmpty: Bool { files.isEmpty && indexed == nil && names == nil }
 
-    /// A file of records that was cut or read again.
+    /// Schedules a sync of a segment file that was truncated or rescanned.
     mutating func add(_ file: any File) { files.append(file) }
 
-    /// The active segment, whose indexes have entries that were found or made.
+    /// Schedules a sync of the active segment's indexes.
     mutating func addIndexes(of segment: LogSegment) { indexed = segment }
 
-    /// On return all is on stable storage.
+    /// Performs all scheduled syncs. On return the files are durable.
     mutating func perform() throws(IOError) {
         for file in files { try file.sync(.full) }
         try indexed?.syncIndexes()

@@ -1,14 +1,13 @@
 internal import RecordFormat
 
-// Recovery, written as three tables that the code runs. A test walks every combination of facts and shows
-// that exactly one row answers it.
+// The rules of recovery, as three tables that the code evaluates. A test checks that exactly one row applies
+// to each combination of facts.
 //
 // What a crash can leave, and why the rows are safe:
 //
-// - An append reaches the log file, its index entries reach the mapped index files, and the producer snapshot
-//   is written, in any order, whole or torn by sectors, or not at all: everything at or above the recovery
-//   point is suspect and looked at again, everything below was synced before the recovery point was written
-//   down.
+// - An append's batch, its index entries and the producer snapshot may reach the disk in any order: whole,
+//   torn at sector boundaries, or not at all. So everything at or above the recovery point is checked again.
+//   Everything below it was synced before the recovery point was checkpointed.
 // - Blocks are allocated ahead of the log's end (zeros), and a new segment may be a recycled file (old
 //   batches, all with offsets below the segment's base offset): both end the log, neither is damage.
 // - Compaction writes `.cleaned` files, makes them durable, renames them to `.swap`, removes what they
@@ -18,21 +17,21 @@ internal import RecordFormat
 // - Deletion renames files to `.deleted` (the log file first) before it removes them; a segment whose log
 //   file is gone is deleted, whatever else is left of it.
 
-/// What is done with a file found in a partition's directory.
+/// The action that recovery takes for a file in a partition directory.
 enum FileAction: Equatable, Sendable {
     case keep
-    /// Unfinished or superseded: removed.
+    /// Remove the file, which is unfinished or obsolete.
     case remove
-    /// Renamed to its final name; a log then takes the place of the segments that it covers.
+    /// Rename a `.swap` file to its final name. A log file then replaces the segments that it covers.
     case completeSwap
 }
 
-/// Table 1: files by name.
+/// Recovery table 1: chooses the action for a file from its name.
 enum FileRecovery {
     struct Facts: Hashable, Sendable {
         let kind: LogFileKind
         let suffix: LogFileSuffix?
-        /// A log file with the same base offset (and the same suffix, for `.swap`) is there.
+        /// Whether a log file with the same base offset exists (for a `.swap` file: a `.swap` log file).
         let hasLog: Bool
     }
 
@@ -72,40 +71,39 @@ extension LogFileKind {
     var isIndex: Bool { self == .offsetIndex || self == .timeIndex || self == .transactionIndex }
 }
 
-/// What is done with a segment before the log is opened.
+/// The action that recovery takes for a segment.
 enum SegmentAction: Equatable, Sendable {
-    /// Nothing is read.
+    /// Use the segment without scanning it.
     case trust
-    /// Only the end of its last batch is looked for, what the file has beyond is cut off, and its size made
-    /// durable.
+    /// Find the end of the last batch, truncate the file there and sync its size.
     case trim
-    /// Index entries below the recovery point are kept, batches from there on are read.
+    /// Keep the index entries below the recovery point, and scan the batches from there on.
     case scanFromRecoveryPoint
-    /// The whole segment is read and its indexes are made anew.
+    /// Scan the whole segment and rebuild its indexes.
     case rebuild
 }
 
-/// Table 2: segments by what is known of them.
+/// Recovery table 2: chooses the action for a segment from its indexes, its range and the kind of shutdown.
 enum SegmentRecovery {
     enum Extent: CaseIterable, Hashable, Sendable {
-        /// Ends below the recovery point.
+        /// The segment ends below the recovery point.
         case below
-        /// Ends at the recovery point, which may have been written down before the segment was rolled.
+        /// The segment ends at the recovery point, which may have been checkpointed before the roll.
         case ending
-        /// Begins below the recovery point and may end above it.
+        /// The segment begins below the recovery point and may end above it.
         case across
-        /// Begins at or above the recovery point.
+        /// The segment begins at or above the recovery point.
         case above
     }
 
     enum IndexState: CaseIterable, Hashable, Sendable {
-        /// Present, of a right size, its last entry within the log.
+        /// The offset and time index files exist. Their contents are validated on first use.
         case sane
         case missingOrDamaged
     }
 
     struct Facts: Hashable, Sendable {
-        /// The broker was stopped in order, and nothing was appended since.
+        /// Whether the broker shut down cleanly, with no appends since.
         let wasShutDownCleanly: Bool
         let extent: Extent
         let indexes: IndexState
@@ -145,39 +143,38 @@ enum SegmentRecovery {
     static func action(for facts: Facts) -> SegmentAction? { table.first { $0.applies(facts) }?.action }
 }
 
-/// What is done where a scan stopped.
+/// The action that recovery takes at the position where the scan of a segment stopped.
 enum TailAction: Equatable, Sendable {
-    /// The segment ends here, as it should; what the file has beyond is cut off.
+    /// The segment ends here as expected; truncate any remaining bytes of the file.
     case accept
-    /// The file is cut here and later segments are dropped: what follows was never promised to anybody.
+    /// Truncate the file here and drop later segments. Their records were never acknowledged as durable.
     case cut
-    /// The bytes stay where they are and are reported; the log goes on in a later segment.
+    /// Keep the damaged bytes and report them; the log continues in a later segment.
     case reportDamage
 }
 
-/// Table 3: how a scan ended.
+/// Recovery table 3: chooses the action from where and why the scan of a segment stopped.
 enum TailRecovery {
     enum End: CaseIterable, Hashable, Sendable {
-        /// At the end of the file.
+        /// The scan reached the end of the file.
         case endOfFile
-        /// At zeros: allocated ahead.
+        /// The scan reached zeros, which are preallocated space.
         case zeros
-        /// At something that is no whole, sound batch.
+        /// The scan reached an incomplete or corrupt batch.
         case invalid
     }
 
     enum Reach: CaseIterable, Hashable, Sendable {
         /// No segment follows.
         case last
-        /// The next segment goes on with exactly the offset that is due.
+        /// The next segment begins exactly at the offset where the scan stopped.
         case complete
-        /// The next segment begins later, this one has gaps, and they may come from compaction: the scan
-        /// stopped below the recovery point, or the next segment begins at or below the cleaner offset, or
-        /// neither of the two is known. Compaction here never leaves a gap before the next segment: this is
-        /// a log that Kafka wrote.
+        /// A gap precedes the next segment, and this segment has gaps that compaction may explain: the scan
+        /// stopped below the recovery point, the next segment begins at or below the cleaner offset, or the
+        /// log has no checkpoint. Only Kafka's compaction leaves a gap before the next segment.
         case compacted
-        /// The next segment begins later, and compaction has nothing to do with it: the tail is missing. Gaps
-        /// do not count here, because a follower copies those of its leader.
+        /// A gap precedes the next segment that compaction does not explain: the segment's tail is lost. Gaps
+        /// inside the segment prove nothing, because a follower copies them from its leader.
         case short
     }
 

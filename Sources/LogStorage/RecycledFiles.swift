@@ -1,15 +1,14 @@
 internal import Base
 internal import SystemIO
 
-/// Files of deleted segments, kept to become the files of new ones.
+/// A pool of files from deleted segments, reused for new segments.
 ///
 /// Their blocks are allocated and written and their pages often still cached, which halves the cost of a sync
-/// and doubles the rate of appends. Their old bytes must never be taken for records again, and a client may
-/// have put whole batches into the values of those: so each file is overwritten with zeros, durably, before
-/// it is given away. That costs the disk, not the lane, as much as the records did.
+/// and doubles the append rate. Each file is durably overwritten with zeros before reuse: its old bytes must
+/// never be parsed as records, and a client may have embedded whole batches in record values. Zeroing costs
+/// as much disk bandwidth as the records did, but does not block the lane.
 ///
-/// Files wait in the log directory itself under `recycled-<number>`, and what a crash leaves of them is
-/// removed at start.
+/// Pooled files are named `recycled-<number>` in the log directory. Startup removes any that are left.
 public final class RecycledFiles: @unchecked Sendable {
     // @unchecked: mutable state is behind `state`, a lock.
     private struct State: Sendable {
@@ -18,7 +17,7 @@ public final class RecycledFiles: @unchecked Sendable {
         var nextNumber = 0
     }
 
-    /// A file in the pool: one that was taken over, and may be given away once it has been prepared.
+    /// A file that was moved into the pool. It can be reused once `prepare` has zeroed it.
     struct Claim: Sendable {
         fileprivate let path: String
         fileprivate let byteCount: Int64
@@ -39,9 +38,8 @@ public final class RecycledFiles: @unchecked Sendable {
     /// Bytes held for reuse.
     public var byteCount: Int64 { state.withLock { $0.byteCount } }
 
-    /// Takes over the file at `path`, by renaming it, when there is room in the pool. Nobody may still read
-    /// it.
-    /// - Returns: for `prepare`; nil when the pool is full: the file is then where it was.
+    /// Moves the file at `path` into the pool if the pool has space. The file must have no readers left.
+    /// - Returns: the claim to pass to `prepare`; nil if the file was not moved.
     func claim(_ path: String) -> Claim? {
         guard limitByteCount > 0, let byteCount = try? fileSystem.attributes(of: path)?.byteCount else {
             return nil
@@ -62,7 +60,7 @@ public final class RecycledFiles: @unchecked Sendable {
         return Claim(path: target, byteCount: byteCount)
     }
 
-    /// Makes a file fit to be given away, or removes it where that fails. Writes all of it.
+    /// Zeroes a claimed file and makes it available for reuse. Removes the file if that fails.
     func prepare(_ claim: Claim) {
         do {
             try clear(claim)
@@ -89,8 +87,8 @@ public final class RecycledFiles: @unchecked Sendable {
 
     private static let pieceByteCount: Int64 = 1 << 20
 
-    /// Gives a file to the segment at `path`, if one is not larger than a segment may be.
-    /// - Returns: true when the file now stands at `path`, full of zeros.
+    /// Renames a pooled file of at most `segmentByteCount` bytes to `path`, for a new segment.
+    /// - Returns: true if `path` is now such a file, filled with zeros.
     func give(to path: String, segmentByteCount: Int) -> Bool {
         let entry: Claim? = state.withLock { state in
             guard let fit = state.entries.firstIndex(where: { $0.byteCount <= Int64(segmentByteCount) })
@@ -108,18 +106,18 @@ public final class RecycledFiles: @unchecked Sendable {
         }
     }
 
-    /// Frees the room that the pool holds.
+    /// Removes the pooled files to free disk space.
     func removeAll() {
         let entries = state.withLock { state in
             defer { state.entries = [] }
-            // Files that are being prepared stay counted.
+            // Files that `prepare` is still zeroing are not in `entries`, and stay in `byteCount`.
             for entry in state.entries { state.byteCount -= entry.byteCount }
             return state.entries
         }
         for entry in entries { try? fileSystem.remove(entry.path) }
     }
 
-    /// Removes what an earlier process left: some of it may not have been prepared.
+    /// Removes the pooled files of an earlier process, because some may not have been zeroed.
     func removeLeftovers() {
         guard let names = try? fileSystem.contents(ofDirectory: directoryPath) else { return }
         for entry in names where entry.kind == .regular && entry.name.hasPrefix(Self.namePrefix) {

@@ -10,13 +10,14 @@ struct SegmentList {
     var first: LogSegment? { all.first }
 
     var active: LogSegment {
-        // Not `last`, which allocates in a debug build: tests hold appends to allocating nothing there too.
+        // Not `all.last`, which allocates in debug builds, where tests also check that appends do not
+        // allocate.
         invariant(!all.isEmpty, "a log without a segment")
         return all[all.count - 1]
     }
 
-    /// The index of the segment that would hold `offset`: the last with a base offset at most it. Nil before
-    /// the first.
+    /// The index of the last segment whose base offset is at most `offset`; nil if `offset` is below the
+    /// first segment.
     func floorIndex(_ offset: Offset) -> Int? {
         var low = 0
         var high = all.count
@@ -36,13 +37,13 @@ struct SegmentList {
         all.append(segment)
     }
 
-    /// Takes out the first `count` segments.
+    /// Removes and returns the first `count` segments.
     mutating func removeFirst(_ count: Int) -> [LogSegment] {
         defer { all.removeFirst(count) }
         return Array(all.prefix(count))
     }
 
-    /// Takes out the segments from `index` on.
+    /// Removes and returns the segments from `index` on.
     mutating func removeFrom(_ index: Int) -> [LogSegment] {
         defer { all.removeSubrange(index...) }
         return Array(all[index...])

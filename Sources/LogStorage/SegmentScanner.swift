@@ -1,18 +1,17 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Reads a segment from a position on, checking every batch whole: lengths, checksum, rising offsets.
+/// Scans a segment for recovery, validating each batch in full: lengths, checksum and offset order.
 ///
-/// Reads in large pieces, for recovery; memory stays at one piece, also for a length field that lies, because
-/// no more is read than the file has.
+/// Reads through one large buffer, so memory use stays fixed even if a length field is corrupt.
 struct SegmentScanner {
     private let file: any File
     private let buffer: IOBuffer
     private let fileByteCount: Int64
-    /// Where the batch that `next` looks at begins; where the scan stopped, when it did.
+    /// The position of the next batch to check. After the scan has ended, the position at which it stopped.
     private(set) var position: Int64
     private var order: OffsetOrder
-    /// Index entries hold offsets relative to the segment's base in 32 bits.
+    /// The largest valid offset, because index entries store offsets in 32 bits relative to the base offset.
     private let largestOffset: Offset
     private var windowStart: Int64
     private var windowByteCount = 0
@@ -86,7 +85,8 @@ struct SegmentScanner {
             into: buffer, 0..<Int(min(Int64(buffer.byteCount), fileByteCount - position)), at: position)
     }
 
-    /// What is wrong with the batch at `position`; nil when its checksum holds.
+    /// Verifies the checksum of the batch at `position`. Returns a description of the defect, or nil if
+    /// valid.
     private mutating func defect(of header: RecordBatchHeader) throws(IOError) -> String? {
         let checksumStart = Int64(RecordBatchHeader.checksummedFrom)
         var checksum: UInt32 = 0
@@ -94,7 +94,7 @@ struct SegmentScanner {
         let end = position + Int64(header.byteCount)
         let batchStart = position
         while at < end {
-            // The window is moved over batches larger than it.
+            // A batch larger than the window is checksummed piece by piece.
             if at >= windowStart + Int64(windowByteCount) || at < windowStart {
                 windowStart = at
                 windowByteCount = try file.read(
@@ -115,8 +115,8 @@ struct SegmentScanner {
 
     private func hexadecimal(_ value: UInt32) -> String { "0x" + String(value, radix: 16) }
 
-    /// Whether only zeros follow, as far as a header reaches: a torn batch that begins with zeros is no more
-    /// than that.
+    /// Whether the bytes of the next batch header are all zero. A torn batch that begins with zeros is
+    /// treated like preallocated space.
     private mutating func endsInZeros() throws(IOError) -> Bool {
         let end = min(windowByteCount, Int(position - windowStart) + RecordBatchHeader.byteCount)
         let bytes = buffer.bytes(Int(position - windowStart)..<end)

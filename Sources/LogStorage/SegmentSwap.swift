@@ -1,22 +1,24 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Putting a compacted segment in the place of its sources, so that a crash at any point leaves either them
-/// or it.
+/// Replaces source segments with their compacted segment, so that a crash at any point leaves either the
+/// sources or the new segment.
 ///
 /// The steps, each durable before the next:
 ///
-/// 1. `.cleaned` files are written and synced, log and indexes. 2. The indexes are renamed to `.swap`. 3. The
-/// log is renamed to `.log.swap`: from here on the swap is decided, recovery completes it. 4. The files of
-/// the other sources are removed, and the new indexes get their names, over those of the first source. 5. The
-/// log gets its name, over the first source.
+/// - Step 1: the log and its indexes are written as `.cleaned` files and synced.
+/// - Step 2: the indexes are renamed to `.swap`.
+/// - Step 3: the log is renamed to `.log.swap`. This commits the swap: recovery now completes it.
+/// - Step 4: the other sources' files are removed, and the new indexes replace those of the first source.
+/// - Step 5: the new log replaces that of the first source.
 ///
-/// A compacted segment has all its indexes, also an empty transaction index: in step 4 one that is not there
-/// as `.swap` has got its name before a crash.
+/// A compacted segment always has all three indexes, even an empty transaction index. So if a `.swap` index
+/// is missing in step 4, it was already renamed before a crash.
 enum SegmentSwap {
-    /// Steps 2 and 3.
+    /// Commits a swap by renaming the `.cleaned` files to `.swap`, the log file last (steps 2 and 3).
     ///
-    /// - Parameter names: the log's directory, opened beforehand: there is no going back from the middle.
+    /// - Parameter names: the log's directory, opened beforehand so that no sync fails for lack of a
+    ///   descriptor.
     static func decide(
         _ baseOffset: Offset, in place: LogPlace, _ names: any OpenDirectory
     ) throws(IOError) {
@@ -32,7 +34,7 @@ enum SegmentSwap {
         try names.sync()
     }
 
-    /// Removes what is there of a swap that was not decided; recovery does it where this fails.
+    /// Removes the files of an uncommitted swap. If that fails, recovery removes them.
     static func withdraw(_ baseOffset: Offset, in place: LogPlace) {
         for kind in indexKinds + [.log] {
             try? removeIfPresent(place.filePath(kind, baseOffset, suffix: .cleaned), place.fileSystem)
@@ -41,9 +43,9 @@ enum SegmentSwap {
         }
     }
 
-    /// Steps 4 and 5.
+    /// Finishes a committed swap: removes the source segments and renames the `.swap` files (steps 4 and 5).
     ///
-    /// - Parameter covered: base offsets of the other sources.
+    /// - Parameter covered: the base offsets of the source segments other than the first.
     static func complete(
         _ baseOffset: Offset, covered: [Offset], in place: LogPlace, _ names: any OpenDirectory
     ) throws(IOError) {
@@ -63,7 +65,8 @@ enum SegmentSwap {
         try names.sync()
     }
 
-    /// Removes the producer snapshots below `offset`, which no recovery can start from any more.
+    /// Removes the producer snapshots below `offset`, except `newest`, because recovery can no longer use
+    /// them.
     static func removeSnapshots(below offset: Offset, keeping newest: Offset?, in place: LogPlace)
         throws(IOError)
     {

@@ -1,18 +1,18 @@
 internal import Base
 
-/// The syncs of active segments that one lane has under way in one log directory.
+/// Tracks the syncs of active segments that one lane has in flight in one log directory.
 ///
-/// A disk does several syncs at once in hardly more time than one, and each costs the processor the same
-/// however much it covers. So those that are held back (`LogLane.holdsSyncs`) begin together, when the ones
-/// before them have ended: by then more appends have come to share them.
+/// A disk performs several concurrent syncs almost as fast as one, and a sync's CPU cost does not depend on
+/// its size. So postponed syncs (`LogLane.holdsSyncs`) start together once the previous ones have finished;
+/// by then more appends share them.
 final class SyncWave {
     let directory: LogDirectory
     private let timeSource: any TimeSource
-    /// How long syncs took, those of segments that are complete included. One row.
+    /// A one-row histogram of sync durations, including the syncs of rolled segments.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
-    /// Syncs under way.
+    /// The number of active-segment syncs in flight.
     var count = 0
-    /// Whether held syncs may begin in the flush that is going on.
+    /// Whether postponed syncs may start during the current flush.
     var isReleased = false
 
     init(directory: LogDirectory, timeSource: any TimeSource) {
@@ -20,9 +20,9 @@ final class SyncWave {
         self.timeSource = timeSource
     }
 
-    /// The moment at which a sync begins.
+    /// The monotonic time in nanoseconds, taken at the start of a sync to measure its duration.
     var now: UInt64 { timeSource.monotonicNanoseconds() }
 
-    /// A sync has ended.
+    /// Records the duration of a finished sync in `times`.
     func noteSync(since start: UInt64) { times.record(Int(now - start), row: 0) }
 }

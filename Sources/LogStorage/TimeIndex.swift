@@ -11,14 +11,14 @@
 // rise strictly from entry to entry, offsets do not fall. The last entry of a sealed segment holds the
 // segment's largest timestamp.
 //
-// An entry is valid when it lies within the trimmed file. There is no checksum: the whole file can be rebuilt
-// by reading the batch headers of the log, and is when it is missing, insane, or was not sealed.
+// An entry is valid if it lies within the trimmed file. There is no checksum: the file is rebuilt from the
+// log's batch headers if it is missing, fails validation or was not sealed.
 
 internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// A timestamp, and an offset up to which no record is younger.
+/// A timestamp with an offset. In a time index, no record up to that offset has a larger timestamp.
 public struct TimestampOffset: Hashable, Sendable {
     public let timestamp: Timestamp
     public let offset: Offset
@@ -31,7 +31,7 @@ public struct TimestampOffset: Hashable, Sendable {
 
 /// The time index of one segment. Owned by one thread.
 ///
-/// Entries appended are in mapped memory, synced by `sync` or `seal` only; nothing may overlap.
+/// Appended entries are in mapped memory until `sync` or `seal` makes them durable. Calls must not overlap.
 public final class TimeIndex {
     enum Field {
         static let timestamp = 0
@@ -50,7 +50,7 @@ public final class TimeIndex {
         self.baseOffset = baseOffset
     }
 
-    /// An empty index for appending; replaces what was there.
+    /// Creates an empty index for appending, replacing any existing file.
     /// - Parameter maximumByteCount: how large it may grow (`segment.index.bytes`), rounded down to whole
     ///   entries.
     public static func create(
@@ -68,7 +68,7 @@ public final class TimeIndex {
         return TimeIndex(core, baseOffset)
     }
 
-    /// Goes on with the entries of an index that was sealed.
+    /// Opens a previously sealed index for appending, keeping its entries.
     public static func openForAppend(
         at path: String, baseOffset: Offset, maximumByteCount: Int, _ fileSystem: any FileSystem
     ) throws(IOError) -> TimeIndex {
@@ -93,10 +93,10 @@ public final class TimeIndex {
         return TimeIndex(core, baseOffset)
     }
 
-    /// The file has another name now.
+    /// Updates the stored path after the caller has renamed the file.
     func wasRenamed(to place: FilePlace) { core.wasRenamed(to: place) }
 
-    /// The file held nothing when it was opened, not even room allocated ahead.
+    /// Whether the file had size zero when it was opened, without even preallocated space.
     var wasEmpty: Bool { core.openedByteCount == 0 }
 
     /// Opens the file for the seal that follows; see `MappedIndex.holdFile`.
@@ -109,15 +109,17 @@ public final class TimeIndex {
     public var entryCount: Int { core.entryCount }
     /// Size of the entries; the file is longer until `seal`.
     public var byteCount: Int { core.byteCount }
-    /// Whether only the entry is left that is kept for sealing: time for a new segment.
+    /// Whether the segment must be rolled, because only the entry reserved for sealing is still free.
     public var isFull: Bool { core.entryCount >= core.maximumEntryCount - 1 }
     public var isSealed: Bool { core.isSealed }
-    /// False: to be opened again, as no mapping was left when it was sealed.
+    /// False if no memory mapping was available when the index was sealed; it must then be reopened.
     var isReadable: Bool { core.isReadable }
-    /// Why the index could not grow, other than for want of room; `sync` and `seal` throw it.
+    /// The I/O error, other than a lack of space, that kept the index from growing; `sync` and `seal` throw
+    /// it.
     public var failure: IOError? { core.failure }
 
-    /// The last entry, where it was appended since the index was opened or cut: each append compares with it.
+    /// A cache of the last appended entry, because each append compares with it. Nil after open or
+    /// truncation.
     private var newest: TimestampOffset?
 
     public var lastEntry: TimestampOffset? { newest ?? (entryCount == 0 ? nil : entry(entryCount - 1)) }
@@ -138,8 +140,7 @@ public final class TimeIndex {
         Int64(bigEndian: bytes.unsafeLoadUnaligned(fromByteOffset: start + Field.timestamp, as: Int64.self))
     }
 
-    // Read as unsigned, so that the bytes of a damaged index have an order too; `damage` refuses the upper
-    // half.
+    // Read as unsigned, so that even a damaged index has an order; `damage` rejects values above `Int32.max`.
     @inline(__always)
     private static func relativeOffset(_ bytes: borrowing RawSpan, _ start: Int) -> UInt32 {
         UInt32(
@@ -147,8 +148,7 @@ public final class TimeIndex {
                 fromByteOffset: start + Field.relativeOffset, as: UInt32.self))
     }
 
-    /// The last entry with a timestamp at or below `timestamp`. Nil: there is none, read from the start of
-    /// the segment.
+    /// The last entry with a timestamp at or below `timestamp`. If nil, scan from the start of the segment.
     public func floor(timestamp: Timestamp) -> TimestampOffset? {
         let target = timestamp.rawValue
         guard
@@ -160,7 +160,7 @@ public final class TimeIndex {
         return entry(index)
     }
 
-    /// The last entry with an offset at or below `offset`; nil as above.
+    /// The last entry with an offset at or below `offset`; nil if there is none.
     func floor(offset: Offset) -> TimestampOffset? {
         let target = offset - baseOffset
         let index = core.floorIndex(
@@ -169,11 +169,11 @@ public final class TimeIndex {
         return index.map { entry($0) }
     }
 
-    /// Notes that the largest timestamp so far is `timestamp`, of the batch that ends with `offset`. On
-    /// return the entry is in mapped memory. Nothing is added, and that is fine, when the timestamp is not
-    /// above the last entry's or the offset is the last entry's.
-    /// - Parameter force: use the entry that is kept for sealing, which has its room on the disk since the
-    ///   first one was appended: a full disk does not take a segment's largest timestamp away.
+    /// Adds an entry: `timestamp` is the largest so far, and belongs to the batch that ends at `offset`. On
+    /// return the entry is in mapped memory. Succeeds without adding one if the timestamp is not above the
+    /// last entry's, or the offset equals the last entry's.
+    /// - Parameter force: uses the entry reserved for sealing. Its space is allocated with the first entry,
+    ///   so that a full disk cannot lose the segment's largest timestamp.
     /// - Returns: false when an entry was due and was skipped: the index is full, the disk has no room for
     ///   the index's next block, or the offset does not fit the field or lies before the last entry's.
     @discardableResult
@@ -195,11 +195,10 @@ public final class TimeIndex {
         return true
     }
 
-    /// Notes the segment's largest timestamp before sealing. Room for it is kept from the first entry on;
-    /// where that one is it, there may be none.
+    /// Adds the segment's largest timestamp as the final entry; `seal` must follow.
     ///
-    /// Throws `noSpace` then: sealed without it, the segment would seem to have no records of any time. To be
-    /// followed by `seal`.
+    /// Space for it is only reserved once the index has an entry, so an empty index may throw `noSpace`.
+    /// Sealed without this entry, the segment would seem to have no timestamps.
     func appendLast(_ largest: TimestampOffset) throws(IOError) {
         try core.holdFile()
         guard !append(largest.timestamp, largest.offset, force: true) else { return }
@@ -223,23 +222,21 @@ public final class TimeIndex {
         core.keepFirst(count)
     }
 
-    /// On return the entries are on stable storage. After an error the index may not be used any more but for
-    /// reading.
+    /// Makes the entries durable. After an error the index may only be read.
     public func sync() throws(IOError) { try core.sync() }
 
-    /// See `MappedIndex.Unsynced`.
+    /// A handle for syncing the entries on another thread; nil if all entries are synced.
     var unsynced: MappedIndex.Unsynced? { core.unsynced }
 
     func noteSynced(_ synced: MappedIndex.Unsynced) { core.noteSynced(synced) }
 
-    /// Trims the file to its entries and syncs it; read-only from here on. On return it can be opened by
-    /// anyone.
+    /// Trims the file to its entries and syncs it. The index is then read-only, and `openSealed` can open it.
     public func seal() throws(IOError) {
         newest = nil
         try core.seal()
     }
 
-    /// What is wrong with the file as it was opened; nil when it looks sane.
+    /// Validates the file as it was opened. Returns a description of the defect, or nil if none is found.
     /// - Parameters:
     ///   - nextOffset: the offset after the segment's last one, where that is known; offsets lie below it.
     ///   - thorough: look at every entry, not only at the size, the first and the last one.

@@ -9,11 +9,10 @@
 //       26    8 lastStableOffset  of the partition once the marker was written
 //       34
 //
-// Last offsets rise strictly from entry to entry, last stable offsets do not fall. A segment without aborted
-// transactions has no such file. Entries are written one by one, so that the file always ends with the last
-// one; a crash may leave a part of an entry, which does not count. There is no checksum: the file can be
-// rebuilt by reading the batch headers and markers of the log with the open transactions before it, and is
-// when it was not sealed or does not look sane.
+// Last offsets rise strictly from entry to entry, and last stable offsets never fall. A segment without
+// aborted transactions has no such file. Entries are written one by one, without preallocation; a partial
+// entry left by a crash is ignored. There is no checksum. Recovery rebuilds the entries of the part of the
+// log that it scans, from the batch headers, the markers and the transactions open before them.
 
 internal import Base
 public import RecordFormat
@@ -23,9 +22,9 @@ public import SystemIO
 public struct AbortedTransaction: Hashable, Sendable {
     public let producerID: ProducerID
     public let firstOffset: Offset
-    /// Of the marker.
+    /// The offset of the abort marker.
     public let lastOffset: Offset
-    /// Of the partition once the marker was written.
+    /// The partition's last stable offset after the marker was written.
     public let lastStableOffset: Offset
 
     public init(producerID: ProducerID, firstOffset: Offset, lastOffset: Offset, lastStableOffset: Offset) {
@@ -36,11 +35,11 @@ public struct AbortedTransaction: Hashable, Sendable {
     }
 }
 
-/// The transaction index of one segment. Owned by one thread. The file is opened when it is first asked for
-/// anything, and created with the first entry.
+/// The transaction index of one segment. Owned by one thread. The file is opened on first use, and created
+/// with the first entry.
 ///
-/// An index for appending keeps its entries in memory too; a sealed one is read through a mapping. Entries
-/// appended are in the page cache, synced by `sync` or `seal` only; nothing may overlap.
+/// An index open for appending also keeps its entries in memory; a sealed one is memory-mapped. Appended
+/// entries are in the page cache until `sync` or `seal` makes them durable. Calls must not overlap.
 public final class TransactionIndex {
     enum Field {
         static let version = 0
@@ -54,30 +53,30 @@ public final class TransactionIndex {
     /// Size of an entry: 34.
     public static let entryByteCount = Field.end
     static let currentVersion: Int16 = 0
-    /// More than a segment of 2 GiB has room for: an aborted transaction takes a batch and a marker, 150
-    /// bytes.
+    /// The largest index file, more than a 2 GiB segment can need: an aborted transaction takes at least 150
+    /// bytes of log, for a batch and a marker.
     static let maximumByteCount = 1 << 29
     /// How much of a file is read at once.
     private static let readByteCount = entryByteCount * 1024
 
     private enum State {
-        /// Not looked at yet.
+        /// The file has not been opened yet, and may not exist.
         case unopened
-        /// Looked at: there is no file.
+        /// The index has no file, so it has no entries.
         case absent
         case appending(Appending)
         case sealed(MappedIndex)
     }
 
-    /// An open file that ends with the last of the entries.
+    /// The state of an index that is open for appending: its file and a copy of all entries.
     private struct Appending {
         let file: any File
-        /// Size of the file when it was opened: what the checks judge.
+        /// The file's size when it was opened, used to validate the index.
         let openedByteCount: Int64
-        /// A version other than 0, and where.
+        /// The first entry with an unknown version (not 0), for `damage` to report.
         var strangeVersion: (index: Int, version: Int16)?
         var entries: [AbortedTransaction] = []
-        /// One entry's bytes on their way to the file.
+        /// Scratch space in which an entry is encoded before it is written.
         let buffer = IOBuffer(byteCount: entryByteCount)
     }
 
@@ -87,10 +86,10 @@ public final class TransactionIndex {
     public private(set) var isSealed: Bool
     private let fileSystem: any FileSystem
     private var state: State
-    /// The directory does not yet know the file on stable storage.
+    /// Whether the file was created and its directory has not been synced since.
     private var directoryNeedsSync = false
-    /// How many changes there were, and how many of them are on stable storage. What a crash has left is
-    /// taken for a change.
+    /// The number of changes so far, and how many of them are durable. Starts at 1, because existing content
+    /// may be unsynced after a crash.
     private var changeCount = 1
     private var syncedChangeCount = 0
 
@@ -105,7 +104,7 @@ public final class TransactionIndex {
         self.fileSystem = fileSystem
     }
 
-    /// An empty index for appending; removes what was there, creates nothing yet.
+    /// Creates an empty index for appending. Removes any existing file; a new one comes with the first entry.
     public static func create(
         at path: String, baseOffset: Offset, _ fileSystem: any FileSystem
     ) throws(IOError) -> TransactionIndex {
@@ -119,7 +118,7 @@ public final class TransactionIndex {
         return TransactionIndex(place, baseOffset, isSealed: false, .absent, fileSystem)
     }
 
-    /// Goes on with the entries of an index that was sealed. Opens nothing yet.
+    /// Opens a previously sealed index for appending. The file is opened on first use.
     public static func openForAppend(
         at path: String, baseOffset: Offset, _ fileSystem: any FileSystem
     ) -> TransactionIndex {
@@ -132,7 +131,7 @@ public final class TransactionIndex {
         TransactionIndex(place, baseOffset, isSealed: false, .unopened, fileSystem)
     }
 
-    /// A sealed index for reading, or none. Opens nothing yet.
+    /// Opens a sealed index for reading. The file is opened on first use; a missing file is an empty index.
     public static func openSealed(
         at path: String, baseOffset: Offset, _ fileSystem: any FileSystem
     ) -> TransactionIndex {
@@ -145,10 +144,10 @@ public final class TransactionIndex {
         TransactionIndex(place, baseOffset, isSealed: true, .unopened, fileSystem)
     }
 
-    /// To be called when the file was renamed, for it may not have been opened yet.
+    /// Updates the stored path after a rename. Needed because the file is opened on first use.
     public func wasRenamed(to path: String) { place = .fixed(path) }
 
-    /// Opens the file if that was not done.
+    /// Opens the index file on first use.
     private func load() throws(IOError) {
         guard case .unopened = state else { return }
         do throws(IOError) {
@@ -164,7 +163,7 @@ public final class TransactionIndex {
         }
     }
 
-    /// All entries of a file. A part of an entry at the end does not count.
+    /// Reads all entries of an index file. A partial entry at the end is ignored.
     private static func readAll(_ file: any File) throws(IOError) -> Appending {
         let byteCount = try file.byteCount()
         guard byteCount <= Int64(maximumByteCount) else { throw IOError(.read, file.path, .fileTooLarge) }
@@ -206,7 +205,7 @@ public final class TransactionIndex {
         return count == 0 ? nil : entry(count - 1)
     }
 
-    /// One of the entries that `entryCount` has counted.
+    /// The entry at `index`. The caller must have loaded the file by calling `entryCount`.
     private func entry(_ index: Int) -> AbortedTransaction {
         switch state {
         case .unopened, .absent: invariantFailed("entry \(index) of the empty index \(path)")
@@ -243,11 +242,11 @@ public final class TransactionIndex {
         return low
     }
 
-    /// Adds an entry behind the last one, creating the file where needed. On return it is in the page cache.
+    /// Appends an entry, creating the file if needed. On return the entry is in the page cache.
     ///
-    /// After an error nothing has changed; with `noSpace` the disk has no room for it. An entry may not be
-    /// left out: consumers would be shown what was aborted. Throws `invalidArgument` when its last offset is
-    /// not above the last entry's.
+    /// After an error, such as `noSpace`, nothing has changed. The caller must not skip the entry, or
+    /// consumers would see aborted records. Throws `invalidArgument` if its last offset is not above the
+    /// previous entry's.
     public func append(_ transaction: AbortedTransaction) throws(IOError) {
         invariant(!isSealed, "append to the sealed index \(path)")
         let count = try entryCount()
@@ -267,11 +266,11 @@ public final class TransactionIndex {
         do throws(IOError) {
             try open.file.write([BufferSlice(open.buffer)], at: position)
         } catch {
-            // A part of the entry may be there; where it cannot be cut off either, it does not count.
+            // Truncate a partly written entry. If that fails too, readers ignore the partial entry.
             try? open.file.truncate(to: position)
             throw error
         }
-        // Let go of the one copy there is, so that the array grows in its place.
+        // Drop the reference in `state` first, so that the append does not copy the array.
         state = .absent
         open.entries.append(transaction)
         state = .appending(open)
@@ -335,7 +334,7 @@ public final class TransactionIndex {
         changeCount += 1
     }
 
-    /// On return the entries, and that there is the file, are on stable storage.
+    /// Makes the entries and the file's directory entry durable.
     public func sync() throws(IOError) {
         if let unsynced {
             try unsynced.sync()
@@ -344,7 +343,7 @@ public final class TransactionIndex {
         try syncDirectory()
     }
 
-    /// Entries that are to be brought to stable storage by whatever thread.
+    /// A handle to the unsynced entries of the index, with which another thread can sync them.
     struct Unsynced: Sendable {
         fileprivate let file: any File
         fileprivate let changeCount: Int
@@ -352,16 +351,16 @@ public final class TransactionIndex {
         func sync() throws(IOError) { try file.sync(.data) }
     }
 
-    /// Nil when all are.
+    /// A handle for syncing the entries on another thread; nil if all entries are synced.
     var unsynced: Unsynced? {
         guard case .appending(let open) = state, syncedChangeCount < changeCount else { return nil }
         return Unsynced(file: open.file, changeCount: changeCount)
     }
 
-    /// They are on stable storage; what was changed since may not be.
+    /// Records that the entries in `synced` are durable. Later changes still count as unsynced.
     func noteSynced(_ synced: Unsynced) { syncedChangeCount = max(syncedChangeCount, synced.changeCount) }
 
-    /// Syncs the file; read-only from here on, its descriptor closed. Creates no file when there are none.
+    /// Syncs and closes the file; the index is then read-only. An index without entries gets no file.
     public func seal() throws(IOError) {
         guard !isSealed else { return }
         try sync()
@@ -369,16 +368,15 @@ public final class TransactionIndex {
         if case .appending = state { state = .unopened }
     }
 
-    /// A missing transaction index means "nothing aborted", so that a new one must not get lost with the
-    /// directory.
+    /// Syncs the directory after the file was created. If a crash lost the file, its absence would mean that
+    /// no transaction was aborted.
     private func syncDirectory() throws(IOError) {
         guard directoryNeedsSync else { return }
         try fileSystem.syncDirectory(LogLayout.parent(of: path))
         directoryNeedsSync = false
     }
 
-    /// What is wrong with the file as it was opened; nil when it looks sane or there is none. Looks at every
-    /// entry.
+    /// Validates every entry of the file. Returns a description of the defect; nil if valid or missing.
     /// - Parameter nextOffset: the offset after the segment's last one, where that is known.
     public func damage(nextOffset: Offset? = nil) throws(IOError) -> String? {
         let count = try entryCount()
