@@ -1,7 +1,7 @@
 internal import Base
 internal import RecordFormat
 
-/// Decides what of a batch stays, and writes anew what changes.
+/// Decides which records of a batch survive compaction, and rewrites the batch if it changes.
 ///
 ///     record                                                      stays
 ///     in a batch that ends below the log's start                  no: it was deleted
@@ -12,15 +12,15 @@ internal import RecordFormat
 ///     of an aborted transaction                                   no
 ///     any other                                                   yes
 ///
-/// A tombstone that stays in a batch without a delete horizon gives the batch one, `delete.retention.ms` from
-/// now (KIP-534). It is set only on batches that the map covers whole, because only then are the values gone
-/// that the tombstone deletes.
+/// A batch that keeps a tombstone and has no delete horizon gets one, `delete.retention.ms` from now
+/// (KIP-534). This requires the offset map to cover the whole batch, because only then are the values that
+/// the tombstone deletes gone.
 struct BatchFilter: ~Copyable {
     private let map: OffsetMap
     private let hasher: KeyHasher
-    /// The map knows the keys of all records from the first dirty offset up to here.
+    /// The end of the offset range, from the first dirty offset on, whose keys are in the offset map.
     private let endOffset: Offset
-    /// Batches that end below it were deleted.
+    /// The durable log start offset. Batches that end below it were deleted and are dropped.
     private let deletedEndOffset: Offset
     private let now: Timestamp
     private let mayPurge: Bool
@@ -30,9 +30,9 @@ struct BatchFilter: ~Copyable {
     private let compressor = Compressor()
     private var transactions: TransactionRetention
     private let producers: [ProducerID: ActiveProducer]
-    /// For each record of the batch whether it stays.
+    /// For each record of the current batch, whether compaction keeps it.
     private var stays: [Bool] = []
-    /// Records that were left out for want of a key.
+    /// The number of records that were dropped because they have no key.
     private(set) var keylessRecordCount = 0
 
     init(
@@ -54,20 +54,22 @@ struct BatchFilter: ~Copyable {
 
     enum Outcome {
         case dropped
-        /// Byte for byte.
+        /// The batch is copied unchanged.
         case kept
-        /// In other bytes.
+        /// The batch was rewritten; the values are its new header and bytes.
         case replaced(RecordBatchHeader, [UInt8])
     }
 
-    /// What becomes of a batch, and the aborted transaction that a marker ends and that is still of interest.
+    /// The result of filtering a batch. `aborted` is set for an abort marker that still needs its index
+    /// entry.
     struct Result {
         var outcome: Outcome
         var aborted: AbortedTransaction?
         var keptRecordCount = 0
     }
 
-    /// - Parameter mustStay: the batch is kept, if need be without records, to hold its last offset.
+    /// Decides whether a batch is dropped, kept or rewritten.
+    /// - Parameter mustStay: keeps the batch, without records if need be, to preserve its last offset.
     mutating func filter(
         _ header: RecordBatchHeader, _ batch: RawSpan, mustStay: Bool
     ) throws(BatchFilterError) -> Result {
@@ -82,15 +84,15 @@ struct BatchFilter: ~Copyable {
             : try filterData(header, batch, mustStay: mustStay)
     }
 
-    /// The batch that a producer's last sequence number, or without one its epoch, is known from: idempotence
-    /// must survive that the state of producers is derived from the log again.
+    /// Whether the batch is its producer's last data batch or, without one, a marker of its epoch. Such a
+    /// batch stays, so that idempotence still works after producer state is rebuilt from the log.
     private func isLastOfProducer(_ header: RecordBatchHeader) -> Bool {
         guard header.hasProducerID, let producer = producers[header.producerID] else { return false }
         if let lastDataOffset = producer.lastDataOffset { return header.lastOffset == lastDataOffset }
         return header.attributes.isControl && header.producerEpoch == producer.producerEpoch
     }
 
-    /// Where the attribute is set, the base timestamp is the horizon.
+    /// Whether the batch's tombstones or marker may be purged. The base timestamp holds the delete horizon.
     private func horizonHasPassed(_ header: RecordBatchHeader) -> Bool {
         mayPurge && header.attributes.hasDeleteHorizon && header.baseTimestamp <= now
     }
@@ -103,7 +105,7 @@ struct BatchFilter: ~Copyable {
     private mutating func filterControl(
         _ header: RecordBatchHeader, _ batch: RawSpan, mustStay: Bool
     ) throws(BatchFilterError) -> Result {
-        // Kafka empties control batches that it keeps for their offset; there is nothing in them to wait for.
+        // Kafka empties control batches that it keeps only for their offset; they need no delete horizon.
         if header.recordCount == 0 { return Result(outcome: mustStay ? .kept : .dropped) }
         guard let marker = TransactionMarker(inBatch: batch, header: header) else {
             return Result(outcome: .kept, keptRecordCount: Int(header.recordCount))
@@ -144,7 +146,7 @@ struct BatchFilter: ~Copyable {
         return try rewritten(header, batch, withHorizon: needsHorizon, keptRecordCount: keptCount)
     }
 
-    /// Fills `stays`.
+    /// Decides for each record of the batch whether compaction keeps it, and stores the results in `stays`.
     private mutating func choose(
         _ header: RecordBatchHeader, _ batch: RawSpan
     ) throws(BatchFilterError) -> (keptCount: Int, hasTombstone: Bool) {
@@ -186,7 +188,7 @@ struct BatchFilter: ~Copyable {
         _ header: RecordBatchHeader, _ batch: RawSpan, mustStay: Bool
     ) throws(BatchFilterError) -> Result {
         guard mustStay else { return Result(outcome: .dropped) }
-        // A horizon tells when records may go; here they have gone.
+        // Clear the delete horizon: it says when records may be removed, and this batch has none left.
         var header = header
         let attributes = header.attributes
         header.attributes = BatchAttributes(
@@ -231,10 +233,10 @@ struct BatchFilter: ~Copyable {
     }
 }
 
-/// Why a batch could not be looked through or written anew.
+/// The reason why compaction could not parse or rewrite a batch.
 enum BatchFilterError: Error {
     case batch(RecordBatchError)
     case compression(CompressionError)
-    /// The abort marker at the offset, of the producer, has no entry in the transaction index.
+    /// The abort marker with this offset and producer ID has no entry in the transaction index.
     case unindexedAbort(Offset, ProducerID)
 }

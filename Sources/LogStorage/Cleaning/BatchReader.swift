@@ -2,13 +2,13 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Reads the batches of a sealed segment one after the other, whole, and checks each.
+/// Reads and validates the batches of a sealed segment in order, for compaction.
 struct BatchReader: ~Copyable {
     let file: any File
     let path: String
     /// Where the next batch begins.
     private(set) var position: Int64 = 0
-    /// Where the last batch begins that `next` returned.
+    /// The position of the batch that `next` returned last.
     private(set) var batchPosition: Int64 = 0
     let byteCount: Int64
     private let gate: CleaningGate
@@ -36,7 +36,7 @@ struct BatchReader: ~Copyable {
         buffer = IOBuffer(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount))
     }
 
-    /// A file that is gone is no failure when the log was deleted meanwhile.
+    /// Converts a read error. In a cancelled round it counts as cancellation: the log may have been deleted.
     static func failure(_ error: IOError, _ gate: CleaningGate) -> CleaningError {
         gate.cancellation.isCancelled ? .cancelled : .log(LogError(reading: error))
     }
@@ -60,7 +60,7 @@ struct BatchReader: ~Copyable {
         } catch {
             throw corrupt(error)
         }
-        // With a wrong offset an old record would supersede newer ones.
+        // Check the offset order: with a corrupt offset, an old record could supersede newer ones.
         if let fault = order.take(header, at: position) { throw .log(fault.error(path: path)) }
         batchRange = start..<start + header.byteCount
         batchPosition = position
@@ -68,7 +68,7 @@ struct BatchReader: ~Copyable {
         return header
     }
 
-    /// The batch that `next` returned the header of.
+    /// The bytes of the batch whose header `next` returned last.
     var batch: RawSpan {
         @_lifetime(borrow self)
         get { unsafe _overrideLifetime(buffer.bytes(batchRange), borrowing: self) }
@@ -79,7 +79,7 @@ struct BatchReader: ~Copyable {
             .corrupt(path: path, position: batchRange.isEmpty ? position : batchPosition, reason: "\(error)"))
     }
 
-    /// Makes the window hold `wanted` bytes from `position` on, or all there are.
+    /// Reads until the window holds `wanted` bytes from `position` on, or the rest of the segment.
     private mutating func fill(_ wanted: Int) throws(CleaningError) {
         batchRange = 0..<0
         let needed = Int(min(Int64(wanted), byteCount - position))

@@ -1,21 +1,21 @@
 internal import Base
 public import RecordFormat
 
-/// How much of a log is worth compacting. A pure function of what is known of its segments.
+/// The clean and dirty parts of a log, which decide when it is compacted. Computed from segment metadata.
 ///
 ///     log start ......... first dirty offset ......... end offset ......... log end
 ///               clean                        dirty                not yet
 ///
-/// Clean: no key occurs twice within it, as of the last round. Dirty: to be compacted against all before it.
-/// The end offset is where a segment begins: only whole segments are compacted.
+/// In the clean part no key occurs twice, as of the last round. The dirty part is still to be compacted. The
+/// end offset is a segment's base offset, because only whole segments are compacted.
 public struct Cleanability: Sendable, Equatable {
     public let firstDirtyOffset: Offset
     public let endOffset: Offset
-    /// Segments, from the log's first on, that end at or before `endOffset`.
+    /// The number of leading segments that end at or before `endOffset`.
     let segmentCount: Int
     public let cleanByteCount: Int64
     public let dirtyByteCount: Int64
-    /// A dirty record is older than `max.compaction.lag.ms`.
+    /// Whether a dirty record is older than `max.compaction.lag.ms`.
     public let isOverdue: Bool
 
     /// The share of bytes that are dirty: 0 ... 1.
@@ -24,28 +24,28 @@ public struct Cleanability: Sendable, Equatable {
         return total == 0 ? 0 : Double(dirtyByteCount) / Double(total)
     }
 
-    /// Whether a round is due (`min.cleanable.dirty.ratio`, `max.compaction.lag.ms`).
+    /// Whether the log needs compaction (`min.cleanable.dirty.ratio`, `max.compaction.lag.ms`).
     func isDue(_ configuration: LogConfiguration) -> Bool {
         dirtyByteCount > 0 && (isOverdue || dirtyRatio > configuration.minimumCleanableDirtyRatio)
     }
 
-    /// Whether a log in this state goes before one in the other.
+    /// Whether this log should be compacted before `other`: overdue logs first, then by dirty ratio.
     func isMoreUrgent(than other: Cleanability) -> Bool {
         if isOverdue != other.isOverdue { return isOverdue }
         return dirtyRatio > other.dirtyRatio
     }
 
-    /// What is known of a sealed segment.
+    /// The metadata of a sealed segment from which cleanability is computed.
     struct Segment {
         let baseOffset: Offset
         /// The base offset of the next segment.
         let nextBaseOffset: Offset
         let byteCount: Int64
-        /// Largest timestamp; asked for where `min.compaction.lag.ms` is set.
+        /// The segment's largest timestamp. Only filled in if `min.compaction.lag.ms` is set.
         var newestMilliseconds: Int64?
-        /// Timestamp of the first batch; asked for where `max.compaction.lag.ms` is set.
+        /// The timestamp of the segment's first batch. Only filled in if `max.compaction.lag.ms` is set.
         var oldestMilliseconds: Int64?
-        /// Not all of it can be read.
+        /// Whether recovery found damage in the segment. Compaction stops before such a segment.
         var isDamaged = false
     }
 

@@ -3,8 +3,8 @@ internal import RecordFormat
 internal import SystemIO
 
 /// Writes a compacted segment as `.cleaned` files: log, offset index, time index and transaction index. The
-/// last is written even when it is empty, so that a swap that was cut off can tell one that has been renamed
-/// from one that never was.
+/// transaction index is written even if empty, so that after an interrupted swap a missing `.swap` index
+/// always means "already renamed".
 struct CleanedSegmentWriter: ~Copyable {
     private let plan: CleanerPlan
     private let baseOffset: Offset
@@ -22,7 +22,7 @@ struct CleanedSegmentWriter: ~Copyable {
     /// Bytes of all batches so far.
     var byteCount: Int64 { writtenByteCount + Int64(bufferedByteCount) }
 
-    /// Creates the files, over what an earlier attempt left.
+    /// Creates the `.cleaned` files, replacing any that an earlier attempt left.
     static func create(
         _ plan: CleanerPlan, baseOffset: Offset, bufferByteCount: Int, gate: CleaningGate
     ) throws(CleaningError) -> CleanedSegmentWriter {
@@ -64,15 +64,15 @@ struct CleanedSegmentWriter: ~Copyable {
         self.buffer = buffer
     }
 
-    /// What a failed write means: a full disk passes, and files are missing when the log was deleted or moved
-    /// meanwhile. Anything else takes the directory offline, also in a round that was cancelled.
+    /// Converts a write error. A full disk is temporary, and a missing file in a cancelled round means that
+    /// the log was deleted or moved. Other errors take the directory offline, even in a cancelled round.
     private static func failure(_ error: IOError, _ plan: CleanerPlan) -> CleaningError {
         if error.errno == .noSuchFile && plan.cancellation.isCancelled { return .cancelled }
         if error.errno.meansNoSpace { return .log(.noSpace(path: plan.directory.path)) }
         return .log(plan.directory.writeFailed(error))
     }
 
-    /// Adds a batch. On return it is in memory or in the file.
+    /// Appends a batch to the new segment. It may stay buffered in memory until `finish`.
     mutating func append(_ batch: RawSpan, _ header: RecordBatchHeader) throws(CleaningError) {
         let position = byteCount
         guard position + Int64(header.byteCount) <= Int64(Int32.max) else {
@@ -91,7 +91,7 @@ struct CleanedSegmentWriter: ~Copyable {
         }
     }
 
-    /// As `LogSegment.noteBatch` does it.
+    /// Adds index entries for a batch, by the same rules as `LogSegment.noteBatch`.
     private mutating func index(_ header: RecordBatchHeader, at position: Int64) {
         if header.maxTimestamp > (largestTimestamp?.timestamp ?? .none) {
             largestTimestamp = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)
@@ -145,7 +145,7 @@ struct CleanedSegmentWriter: ~Copyable {
         }
     }
 
-    /// Removes the `.cleaned` files of a segment that is not wanted; recovery does it where this fails.
+    /// Removes the `.cleaned` files of an unwanted segment. If that fails, recovery removes them.
     static func discard(_ baseOffset: Offset, _ plan: CleanerPlan) {
         for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
             let path = plan.filePath(kind, baseOffset, suffix: .cleaned)

@@ -1,13 +1,13 @@
 internal import RecordFormat
 
-/// The settings of compaction that all logs of a node share: Kafka's, under their names.
+/// The compaction settings shared by all logs of a node: Kafka's `log.cleaner.*` settings.
 public struct CleanerConfiguration: Sendable, Equatable {
-    /// `log.cleaner.threads`: how many rounds are run at once.
+    /// `log.cleaner.threads`: the number of compaction rounds that run concurrently.
     public var threadCount = 1
-    /// `log.cleaner.dedupe.buffer.size`: the most memory that the offset map of a round takes. A round covers
-    /// as many keys as fit, the next goes on behind them.
+    /// `log.cleaner.dedupe.buffer.size`: the memory limit of a round's offset map. A round covers as many
+    /// keys as fit; the next round continues from there.
     public var dedupeByteCount = 128 << 20
-    /// `log.cleaner.io.buffer.load.factor`: how full the map may get.
+    /// `log.cleaner.io.buffer.load.factor`: the share of the offset map's slots that may be used.
     public var loadFactor = 0.9
     /// `log.cleaner.io.buffer.size`: bytes read or written at once; also what the throttle lets pass at once.
     public var bufferByteCount = 512 << 10

@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// A sealed segment that a round reads.
+/// A sealed segment that a compaction round reads as input.
 struct CleanerSource: Sendable {
     let baseOffset: Offset
     /// The base offset of the segment after it.
@@ -12,33 +12,33 @@ struct CleanerSource: Sendable {
     let createdMilliseconds: Int64
 }
 
-/// What is kept of a producer that is still known: its last batch, or a marker of its epoch when there is no
-/// batch.
+/// A producer that is still in the producer state. Compaction keeps its last batch or, if it has none, a
+/// marker of its epoch.
 struct ActiveProducer: Sendable {
     let lastDataOffset: Offset?
     let producerEpoch: ProducerEpoch
 }
 
-/// All that a round of compaction needs to know of a log, taken on the log's lane. Values only: the round
-/// runs on any thread while the lane goes on appending, rolling and reading.
+/// The inputs of a compaction round, captured on the log's lane. They are copies, so that the round can run
+/// on any thread while the lane keeps appending, rolling and reading.
 public struct CleanerPlan: Sendable {
     public let partition: TopicPartition
     public let cleanability: Cleanability
     let directory: LogDirectory
-    /// Of the partition, when the plan was made.
+    /// The path of the partition directory when the plan was made.
     let path: String
     let configuration: LogConfiguration
-    /// From the log's first segment to the last that may be compacted.
+    /// The segments to compact, from the log's first segment to the last cleanable one.
     let sources: [CleanerSource]
-    /// Records below it were deleted, durably. What is known of their transactions may be gone.
+    /// The durable log start offset. Records below it are dropped, as their transaction state may be lost.
     let deletedEndOffset: Offset
     /// The aborted transactions with records or a marker in the sources.
     let abortedTransactions: [AbortedTransaction]
     let producers: [ProducerID: ActiveProducer]
     let now: Timestamp
-    /// False: expired tombstones and markers stay for a later round.
+    /// Whether expired tombstones and markers may be removed; if false, they stay for a later round.
     let mayPurge: Bool
-    /// What decides about transactions in the sources lies below it.
+    /// The high watermark at planning time. The markers of all transactions in `sources` lie below it.
     let highWatermark: Offset
     public let cancellation: CleaningCancellation
 
@@ -49,7 +49,7 @@ public struct CleanerPlan: Sendable {
     /// Divides the sources that begin before `endOffset` into groups, each to become one segment: neighbours
     /// that fit `segment.bytes`, `segment.index.bytes` and the 32 bits that an index has for an offset.
     ///
-    /// - Parameter indexByteCount: the larger of a source's two indexes.
+    /// - Parameter indexByteCount: returns the size of the larger of a source's two indexes.
     /// - Returns: ranges of indexes into `sources`.
     func groups(endOffset: Offset, indexByteCount: (CleanerSource) -> Int64) -> [Range<Int>] {
         var groups: [Range<Int>] = []
@@ -82,10 +82,10 @@ public struct CleanerPlan: Sendable {
 /// A compacted segment, written and synced as `.cleaned` files, that waits to take the place of its sources.
 public struct CleanedGroup: Sendable {
     let baseOffset: Offset
-    /// The base offset of the segment after the last source; the last batch ends right before it, unless the
-    /// sources' last batch did not either.
+    /// The base offset of the segment after the last source. The last batch ends right before it, unless the
+    /// sources already had a gap there.
     let nextBaseOffset: Offset
-    /// The sources, the first of which has the same base offset.
+    /// The segments that this one replaces. The first has the same base offset.
     let sources: [CleanerSource]
     let byteCount: Int64
     let largestTimestamp: TimestampOffset?
@@ -93,17 +93,17 @@ public struct CleanedGroup: Sendable {
     let purgedEndOffset: Offset?
 }
 
-/// What a round did.
+/// The statistics of a finished compaction round.
 public struct CleaningSummary: Sendable, Equatable {
-    /// Where the next round begins.
+    /// The offset up to which the log was compacted; the next round begins here.
     public internal(set) var endOffset = Offset.zero
     public internal(set) var keyCount = 0
     public internal(set) var readByteCount: Int64 = 0
     public internal(set) var keptByteCount: Int64 = 0
     public internal(set) var readRecordCount = 0
     public internal(set) var keptRecordCount = 0
-    /// Records without a key, which a compacted log cannot keep.
+    /// The number of records that were dropped because they have no key.
     public internal(set) var keylessRecordCount = 0
-    /// Segments that came out as they were and were left alone.
+    /// The number of segments that compaction did not change and therefore did not replace.
     public internal(set) var unchangedSegmentCount = 0
 }

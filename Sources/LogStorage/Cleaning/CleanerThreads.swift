@@ -4,15 +4,15 @@ public import SystemIO
 
 /// A `LogCleaner` with threads of its own.
 ///
-/// Lanes call `LogManager.compact(with: threads.cleaner, lane:)`. `stop` must be called before the last
-/// reference is let go of.
+/// Lanes call `LogManager.compact(with: threads.cleaner, lane:)`. Call `stop` before releasing the last
+/// reference.
 public final class CleanerThreads: Sendable {
     public let cleaner: LogCleaner
     private let workers: WorkerThreads
     private let pause: Pause
 
     /// - Parameters:
-    ///   - secret: makes 128 random bits, for the hashes of keys.
+    ///   - secret: generates 128 random bits that key the hash of record keys.
     ///   - hasOutcome: wakes the lane to call `compact`; called on a thread of the cleaner.
     public init(
         configuration: CleanerConfiguration = CleanerConfiguration(), timeSource: any TimeSource,
@@ -31,7 +31,8 @@ public final class CleanerThreads: Sendable {
             timeSource: timeSource, logger: logger, secret: secret,
             hasWork: { cleaner in
                 do throws(IOError) {
-                    // Refused only when the threads are ending. One step a job, so that rounds take turns.
+                    // `submit` only rejects jobs at shutdown. Each job runs one step, so that rounds take
+                    // turns.
                     _ = try workers.submit { cleaner.runNext() }
                 } catch {
                     logger.log(.error, "no thread for compaction", [LogField("reason", error)])
@@ -41,17 +42,17 @@ public final class CleanerThreads: Sendable {
         self.pause = pause
     }
 
-    /// How many rounds are run at once.
+    /// The number of compaction rounds that can run concurrently.
     public var threadCount: Int { workers.threadLimit }
 
-    /// Takes other settings; see `LogCleaner.reconfigure`.
+    /// Applies new settings, including the thread count; see `LogCleaner.reconfigure`.
     public func reconfigure(_ configuration: CleanerConfiguration) {
         guard configuration != cleaner.configuration else { return }
         workers.setThreadLimit(configuration.threadCount)
         cleaner.reconfigure(configuration)
     }
 
-    /// Ends all compaction, and returns when no thread is at it any more.
+    /// Stops all compaction and waits until the cleaner threads have finished.
     public func stop() {
         cleaner.stop()
         pause.end()

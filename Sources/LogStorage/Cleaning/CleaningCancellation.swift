@@ -1,18 +1,18 @@
 internal import Synchronization
 
-/// Shared by a log and the round that compacts it: the log's lane cancels, the round looks.
+/// The cancellation flag of a compaction round. The log's lane sets it, and the round polls it.
 public final class CleaningCancellation: Sendable {
     private let flag = Atomic<Bool>(false)
 
     init() {}
 
-    /// True when the round's work is of no use any more.
+    /// True once the round is cancelled, for example because the log was truncated or closed.
     public var isCancelled: Bool { flag.load(ordering: .acquiring) }
 
     func cancel() { flag.store(true, ordering: .releasing) }
 }
 
-/// What reading and writing of a round goes through: it may be too fast, or of no use any more.
+/// Throttles the reads and writes of a compaction round, and throws once the round is cancelled.
 struct CleaningGate: Sendable {
     let cancellation: CleaningCancellation
     let throttle: DiskThrottle

@@ -1,21 +1,20 @@
 internal import Base
 public import RecordFormat
 
-/// Why a round of compaction ended before its end. Nothing of the log is lost by it: what was swapped in
-/// before is right, what was not is as it was.
+/// The reason why a compaction round ended early. No data is lost: segments that were already swapped in are
+/// valid, and the others are unchanged.
 public enum CleaningError: Error, Sendable {
     /// The log was truncated, closed or deleted meanwhile, or the cleaner is stopping.
     case cancelled
     case log(LogError)
-    /// A batch that was written anew could not be compressed.
+    /// A rewritten batch could not be compressed.
     case compression(path: String, position: Int64, reason: CompressionError)
-    /// What is left of segments that were to be joined is too large for one; the indexes could not name its
-    /// positions.
+    /// The merged segment would exceed 2 GiB, the largest position that an index can store.
     case outputTooLarge(path: String, byteCount: Int64)
 }
 
 extension CleaningError {
-    /// Whether trying again can help without anybody doing something about this log.
+    /// Whether the error is temporary, so that a later round may succeed without a repair of this log.
     var isPassing: Bool {
         switch self {
         case .cancelled: true

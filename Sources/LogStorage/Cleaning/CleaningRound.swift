@@ -2,25 +2,24 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// One round of compaction of one log, apart from the log's lane.
+/// One compaction round of one log. Runs outside the log's lane, in steps (calls of `next`):
 ///
 ///     step    does                                             returns
-///     first   reads the dirty records and notes the latest     as any other
+///     first   reads the dirty records and notes the latest     as in the next row
 ///             offset of each key, until the map is full
 ///     any     writes the next group of segments anew,          `.group`: the lane commits it and lets `next`
 ///             without what the map says is superseded          be called again, or ends the round
 ///     last    nothing                                          `.finished`
 ///
-/// A group may only be committed after all before it: a tombstone may go only after the values that it
-/// deletes.
+/// Groups must be committed in order, because a tombstone may only be removed after the values it deletes.
 ///
-/// Owned by whoever has it, one thread at a time; handed on between the steps.
+/// Used by one thread at a time; it may move to another thread between steps.
 public final class CleaningRound {
-    /// What a step ended with.
+    /// The result of one step of a compaction round.
     public enum Step: Sendable {
-        /// A segment to be committed.
+        /// A compacted segment is ready for the lane to commit.
         case group(CleanedGroup)
-        /// Nothing is left to do.
+        /// The round is complete.
         case finished(CleaningSummary)
     }
 
@@ -80,7 +79,8 @@ public final class CleaningRound {
             map: map, hasher: hasher, endOffset: endOffset, decompressor: decompressor, plan: plan)
     }
 
-    /// - Returns: the offset up to which the map knows all keys.
+    /// Fills the offset map from the dirty records until it is full.
+    /// - Returns: the offset up to which the map has all keys.
     private func fill(_ map: inout OffsetMap) throws(CleaningError) -> Offset {
         let firstDirty = plan.cleanability.firstDirtyOffset
         var transactions = TransactionRetention(plan.abortedTransactions)
@@ -98,7 +98,7 @@ public final class CleaningRound {
         return plan.cleanability.endOffset
     }
 
-    /// Nothing may be decided on transactions that the index is wrong about.
+    /// Throws if an abort marker is missing from the transaction index: aborted records would be kept.
     private func check(
         _ header: RecordBatchHeader, _ transactions: inout TransactionRetention,
         _ reader: borrowing BatchReader
@@ -109,7 +109,8 @@ public final class CleaningRound {
         }
     }
 
-    /// - Returns: the offset of the first record that did not fit; nil when all did.
+    /// Adds the keys of a batch's records to the offset map.
+    /// - Returns: the offset of the first record that did not fit; nil if all did.
     private func put(
         _ header: RecordBatchHeader, _ reader: borrowing BatchReader, from firstOffset: Offset,
         _ map: inout OffsetMap
@@ -126,7 +127,7 @@ public final class CleaningRound {
         }
     }
 
-    // MARK: Segments without what is superseded
+    // MARK: Rewriting segments without superseded records
 
     private func reader(_ source: CleanerSource) throws(CleaningError) -> BatchReader {
         try BatchReader(
@@ -135,7 +136,7 @@ public final class CleaningRound {
     }
 
     private func indexByteCount(_ source: CleanerSource) -> Int64 {
-        // A missing index counts nothing: the new one is sparse where it is full.
+        // A missing index counts as size 0. If the new index fills up, it just skips further entries.
         let sizes = [LogFileKind.offsetIndex, .timeIndex].map { kind in
             (try? plan.directory.fileSystem.attributes(of: plan.filePath(kind, source.baseOffset)))?.byteCount
                 ?? 0
@@ -143,7 +144,8 @@ public final class CleaningRound {
         return sizes.max() ?? 0
     }
 
-    /// - Returns: nil when there is nothing to swap: no batch, or a single segment that came out as it was.
+    /// Compacts a group of segments into one `.cleaned` segment.
+    /// - Returns: nil if there is nothing to swap: the group has no batch, or is one unchanged segment.
     private func clean(_ sources: [CleanerSource]) throws(CleaningError) -> CleanedGroup? {
         guard let first = sources.first, let last = sources.last,
             let lastWithBatches = sources.lastIndex(where: { $0.byteCount > 0 })
@@ -166,14 +168,15 @@ public final class CleaningRound {
             purgedEndOffset: filter?.takePurgedEndOffset())
     }
 
-    /// - Returns: true when something was left out or rewritten.
+    /// Filters the batches of one source segment into `writer`.
+    /// - Returns: true if a batch was dropped or rewritten.
     private func clean(
         _ source: CleanerSource, endsGroup: Bool, into writer: inout CleanedSegmentWriter
     ) throws(CleaningError) -> Bool {
         var reader = try reader(source)
         var isChanged = false
         while let header = try reader.next() {
-            // The segment must reach to the next one: a gap there would look like a lost tail.
+            // Keep the group's last batch: recovery would take a gap before the next segment for a lost tail.
             let isLast = endsGroup && reader.position == source.byteCount
             let result: BatchFilter.Result
             do throws(BatchFilterError) {

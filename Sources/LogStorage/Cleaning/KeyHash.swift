@@ -1,18 +1,18 @@
-/// 128 bits that stand for a record's key in the offset map.
+/// The 128-bit hash that represents a record key in the offset map.
 ///
-/// Two keys with one hash would be taken for one, and the older record be lost. So the hash is SipHash-2-4
-/// with 128 bits of output (Aumasson and Bernstein 2012) under a secret key: with a billion keys in a map two
-/// of them meet with a probability of 10^-21, and nobody who writes records can look for a pair.
+/// A collision would lose the older key's record. So the hash is SipHash-2-4 with 128-bit output (Aumasson
+/// and Bernstein 2012) under a secret key: among a billion keys a collision has a probability of 10^-21, and
+/// producers cannot construct one.
 struct KeyHash: Hashable, Sendable {
     let first: UInt64
     let second: UInt64
 }
 
-/// Computes the hashes of keys, under a secret of its own.
+/// Computes the SipHash of record keys with a secret key.
 struct KeyHasher: Sendable {
     private let secret: (UInt64, UInt64)
 
-    /// - Parameter secret: 128 bits that whoever writes records must not know.
+    /// - Parameter secret: the 128-bit SipHash key, which producers must not know.
     init(secret: (UInt64, UInt64)) { self.secret = secret }
 
     func hash(_ key: RawSpan) -> KeyHash {
@@ -36,7 +36,7 @@ struct KeyHasher: Sendable {
     }
 }
 
-/// The four words that SipHash stirs.
+/// The four words of SipHash's internal state.
 private struct SipState {
     private var v0: UInt64
     private var v1: UInt64

@@ -2,39 +2,38 @@ public import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Compacts logs, the dirtiest first, without their lanes waiting for it.
+/// Compacts logs, the dirtiest first, without blocking their lanes. Lanes and workers alternate:
 ///
-///     lane     maintain   commits what the worker has finished for this lane, and offers its dirtiest log
-///     worker   runNext    takes the dirtiest offer, or goes on with a round whose group was committed: a
-///     step lane     maintain   ...
+/// - A lane calls `maintain`, which commits the lane's finished step or queues a round for its dirtiest log.
+/// - A worker calls `runNext`, which runs one step of the most urgent queued round.
 ///
-/// A lane has one round at a time, so that at most one group of segments per lane is on the disk twice. What
-/// is shared by the threads is values and rounds, each owned by one of them at a time. Also driven by a
-/// single thread, as tests do.
+/// A lane has one round at a time, so at most one group of segments per lane is on disk twice. Threads share
+/// only values and rounds, and a round is owned by one thread at a time. Tests drive both sides from one
+/// thread.
 public final class LogCleaner: Sendable {
     private struct Offer: @unchecked Sendable {
-        // @unchecked: a round belongs to whoever took the offer out of the state.
+        // @unchecked: only the thread that removed the offer from `state` uses its round.
         let round: CleaningRound
         let lane: Int
     }
 
     private struct Outcome: @unchecked Sendable {
-        // @unchecked: as above.
+        // @unchecked: only the lane that removed the outcome from `state` uses its round.
         let round: CleaningRound
         let result: Result<CleaningRound.Step, CleaningError>
     }
 
     private struct State: Sendable {
-        /// Rounds that no step was made of, or whose last group was committed.
+        /// Rounds that wait for a worker: new ones, and those whose latest group was committed.
         var waiting: [Offer] = []
-        /// Of the step that is being made.
+        /// The cancellation flags of the rounds that workers are running, so that `stop` can cancel them.
         var running: [CleaningCancellation] = []
         var outcomes: [Int: Outcome] = [:]
-        /// Lanes that have a round.
+        /// The lanes that have an unfinished compaction round.
         var busyLanes: Set<Int> = []
-        /// When a lane looks for a log again, in monotonic nanoseconds.
+        /// When each lane next searches for a log to compact, in monotonic nanoseconds.
         var nextLook: [Int: UInt64] = [:]
-        /// Lanes whose last look has found only logs that wait for a checkpoint.
+        /// The lanes whose last search found only logs that need a checkpoint before they can be compacted.
         var heldLanes: Set<Int> = []
         var isStopped = false
         var configuration: CleanerConfiguration
@@ -49,9 +48,9 @@ public final class LogCleaner: Sendable {
     private let state: Locked<State>
 
     /// - Parameters:
-    ///   - secret: 128 new random bits, for the hashes of a round's keys.
-    ///   - hasWork: `runNext` has something to do; called on a lane.
-    ///   - hasOutcome: `maintain` of the lane has something to do; called by whoever runs `runNext`.
+    ///   - secret: generates 128 random bits that key the hash of record keys, once per round.
+    ///   - hasWork: called on a lane when `runNext` has a step to run.
+    ///   - hasOutcome: called by `runNext` when a step has finished, so that the lane calls `maintain`.
     public init(
         configuration: CleanerConfiguration = CleanerConfiguration(), throttle: DiskThrottle,
         timeSource: any TimeSource, logger: Logger = .silent,
@@ -68,11 +67,10 @@ public final class LogCleaner: Sendable {
         self.hasOutcome = hasOutcome
     }
 
-    /// What holds for the rounds that begin now.
+    /// The settings that new compaction rounds use.
     public var configuration: CleanerConfiguration { state.withLock { $0.configuration } }
 
-    /// Takes other settings for the rounds to come; the rate, and how long lanes wait before they look again,
-    /// hold at once.
+    /// Applies new settings to future rounds. The I/O rate limit and a shorter backoff take effect at once.
     public func reconfigure(_ configuration: CleanerConfiguration) {
         state.withLock { state in
             if configuration.backoffMilliseconds < state.configuration.backoffMilliseconds {
@@ -85,7 +83,7 @@ public final class LogCleaner: Sendable {
 
     // MARK: The lanes' side
 
-    /// Whether `maintain` has anything to do for the lane; costs nothing, however many logs there are.
+    /// Whether `maintain` has work for the lane. Takes constant time, whatever the number of logs.
     public func isDue(lane: Int) -> Bool {
         let now = timeSource.monotonicNanoseconds()
         return state.withLock { state in
@@ -94,7 +92,7 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// The lane has no log that is compacted: it looks again after `log.cleaner.backoff.ms`.
+    /// Postpones the lane's next search by `log.cleaner.backoff.ms`. For a lane without compacted logs.
     public func pass(lane: Int) {
         let now = timeSource.monotonicNanoseconds()
         state.withLock { state in
@@ -102,14 +100,14 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Commits what was finished for the lane, and offers its dirtiest log when it has no round. Called on
-    /// the lane, about once a second and after `hasOutcome`.
+    /// Commits the lane's finished compaction step, and queues a round for its dirtiest log if it has none.
+    /// Called on the lane about once a second and after `hasOutcome`.
     ///
     /// - Parameters:
     ///   - logs: all logs of the lane.
-    ///   - lane: names the lane among those that share this cleaner.
-    /// - Returns: whether a log is due that waits for a checkpoint only. The lane looks again after a second
-    ///   then, once.
+    ///   - lane: identifies the lane among those that share this cleaner.
+    /// - Returns: true if a log would be due for compaction after a checkpoint. The first time, the lane
+    ///   searches again after one second instead of the full backoff.
     @discardableResult
     public func maintain(_ logs: [PartitionLog], lane: Int) -> Bool {
         if let outcome = state.withLock({ $0.outcomes.removeValue(forKey: lane) }) {
@@ -142,7 +140,7 @@ public final class LogCleaner: Sendable {
         return false
     }
 
-    /// How long a checkpoint is given.
+    /// How long a lane waits for a requested checkpoint before it searches for a log to compact again.
     private static let checkpointMilliseconds: Int64 = 1_000
 
     private func isHeldByCheckpoint(_ log: PartitionLog) -> Bool {
@@ -177,7 +175,7 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// A log whose directory is offline, or that is closed, is nobody's business here.
+    /// Logs why compaction skips a log. Closed logs and offline directories are skipped silently.
     private func note(_ error: LogError, of log: PartitionLog) {
         switch error {
         case .directoryOffline, .closed: return
@@ -188,7 +186,7 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Does the lane's part of what a step ended with.
+    /// Handles a finished step on the lane: commits its group and requeues the round, or ends the round.
     private func settle(_ outcome: Outcome, _ logs: [PartitionLog], lane: Int) {
         let round = outcome.round
         guard let log = logs.first(where: { $0.cleaning.cancellation === round.plan.cancellation }) else {
@@ -219,7 +217,7 @@ public final class LogCleaner: Sendable {
         logs.first { $0.cleaning.cancellation === round.plan.cancellation }?.endCleaning(
             round.plan, because: error)
         release(lane)
-        // What passes has to be given time to pass.
+        // After a temporary error, such as a full disk, back off before the next round.
         if case .cancelled = error { return }
         let pause = error.isPassing ? configuration.backoffMilliseconds : 0
         let next = timeSource.monotonicNanoseconds().adding(milliseconds: pause)
@@ -235,8 +233,8 @@ public final class LogCleaner: Sendable {
 
     // MARK: The worker's side
 
-    /// Makes one step of the most urgent round that waits. May be called by several threads.
-    /// - Returns: false when none waits.
+    /// Runs one step of the most urgent queued round. May be called by several threads.
+    /// - Returns: false if no round is queued.
     @discardableResult
     public func runNext() -> Bool {
         let offer: Offer? = state.withLock { state in
@@ -270,7 +268,7 @@ public final class LogCleaner: Sendable {
         return best
     }
 
-    /// Ends all compaction: the step that is being made stops soon, no other begins.
+    /// Stops all compaction: cancels the running steps and starts no new ones.
     public func stop() {
         state.withLock { state in
             state.isStopped = true

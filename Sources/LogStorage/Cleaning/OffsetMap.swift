@@ -1,9 +1,9 @@
 internal import Base
 internal import RecordFormat
 
-/// The latest offset of each key in a stretch of a log, in memory of a fixed size.
+/// A fixed-size hash table from record key to its latest offset, used by compaction.
 ///
-/// Open addressing with linear probing; a slot holds a key's hash and the offset. Nothing is ever taken out.
+/// Open addressing with linear probing; a slot holds a key's hash and the offset. Entries are never removed.
 struct OffsetMap: ~Copyable {
     private struct Slot {
         var hash = KeyHash(first: 0, second: 0)
@@ -15,9 +15,9 @@ struct OffsetMap: ~Copyable {
     static let slotByteCount = MemoryLayout<Slot>.stride
 
     private var slots: [Slot]
-    /// The most keys that are taken: some slots stay empty, so that a search ends, and soon.
+    /// The most keys that the map accepts. Some slots stay empty, so that probing ends quickly.
     let maximumCount: Int
-    /// Keys held.
+    /// The number of keys in the map.
     private(set) var count = 0
 
     /// - Parameters:
@@ -32,7 +32,7 @@ struct OffsetMap: ~Copyable {
         maximumCount = min(max(1, Int(Double(slotCount) * loadFactor)), slotCount - 1)
     }
 
-    /// Notes that the key with `hash` has a record at `offset`, later than those noted before.
+    /// Sets the latest offset of the key with `hash`. Offsets must be added in ascending order.
     /// - Returns: false when the key is new and the map full; nothing has changed then.
     mutating func put(_ hash: KeyHash, _ offset: Offset) -> Bool {
         let index = place(of: hash)

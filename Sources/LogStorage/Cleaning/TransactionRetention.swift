@@ -1,18 +1,18 @@
 internal import Base
 internal import RecordFormat
 
-/// Follows the transactions of a log from its beginning and says what compaction may do with their batches.
+/// Tracks a log's transactions during compaction, to decide which batches and markers can be removed.
 ///
-/// A transaction's marker stays for as long as a batch of it is in the log, also an empty one: without the
-/// marker the batches would look like an open transaction. Once no batch of it is left it has
-/// `delete.retention.ms` to go, like a tombstone, for readers who have seen a batch and wait for its end.
+/// A marker stays while any batch of its transaction, even an empty one, is in the log; otherwise the
+/// transaction would look open. After that it stays for `delete.retention.ms`, like a tombstone, for
+/// consumers that have read a batch and wait for the marker.
 struct TransactionRetention {
-    /// By producer, in the order of their offsets; they do not overlap.
+    /// The aborted transactions of each producer, sorted by offset; they do not overlap.
     private let aborted: [ProducerID: [AbortedTransaction]]
-    /// Last offsets of aborted transactions of which a batch was met.
+    /// The marker offsets of the aborted transactions for which a data batch has been read.
     private var observed: Set<Offset> = []
-    /// Producers of whom a batch was met that belongs to no aborted transaction and had no marker yet; true
-    /// when it had records.
+    /// The producers with transactional batches that are not known as aborted and have no marker yet. The
+    /// value is true if any of those batches has records.
     private var undecided: [ProducerID: Bool] = [:]
 
     init(_ transactions: [AbortedTransaction]) {
@@ -21,7 +21,7 @@ struct TransactionRetention {
         }
     }
 
-    /// Takes note of a batch that is no control batch.
+    /// Records a data batch (not a control batch) in the state of its transaction.
     /// - Returns: true when its transaction was aborted.
     mutating func readData(_ header: RecordBatchHeader) -> Bool {
         guard header.attributes.isTransactional else { return false }
@@ -34,16 +34,15 @@ struct TransactionRetention {
     }
 
     enum MarkerFate: Equatable {
-        /// Batches of the transaction are in the log. With an aborted one its entry for the transaction
-        /// index.
+        /// The marker must stay, because batches of its transaction remain. An abort carries its index entry.
         case needed(AbortedTransaction?)
         /// No batch of the transaction is left.
         case obsolete
-        /// An abort marker, but no transaction index calls the records before it aborted.
+        /// An abort marker follows records that the transaction index does not list as aborted.
         case contradiction
     }
 
-    /// Takes note of the marker in a control batch.
+    /// Ends the marker's transaction, and returns whether the marker is still needed.
     mutating func readMarker(_ marker: TransactionMarker, _ header: RecordBatchHeader) -> MarkerFate {
         let hadRecords = undecided.removeValue(forKey: header.producerID)
         guard marker.isAbort else { return hadRecords == nil ? .obsolete : .needed(nil) }
