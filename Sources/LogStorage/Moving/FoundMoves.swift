@@ -2,22 +2,22 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// A move of a log that was not over when the node went down.
+/// A move of a log to another log directory that was unfinished when the node stopped.
 public struct InterruptedMove: Sendable, Equatable {
     public let partition: TopicPartition
-    /// The log directory that it was to go to.
+    /// The log directory to which the log was being moved.
     public let targetPath: String
 }
 
-/// What a start makes of logs that were being moved; the table is in LogMove.swift.
+/// Startup recovery of logs that were being moved; the cases are listed in LogMove.swift.
 extension LogStore {
-    /// Of two logs of one partition, which a crash at the end of a move leaves, keeps the one that goes
-    /// further, and sets the other aside.
+    /// Resolves duplicate logs of a partition, which a crash at the end of a move leaves. Keeps the one with
+    /// the higher leader epoch and end offset, and renames the other to `-stray`.
     func withoutTwins(_ recovered: [RecoveredPartition], _ newID: () -> UniqueID) -> [RecoveredPartition] {
         if Set(recovered.lazy.map(\.opening.partition)).count == recovered.count { return recovered }
         var result: [RecoveredPartition] = []
         for (_, twins) in Dictionary(grouping: recovered, by: \.opening.partition) {
-            // Of equals the one that is named first, at every start the same.
+            // Break ties by path, so that every startup chooses the same log.
             let sorted = twins.sorted {
                 $0.reach == $1.reach ? $0.opening.path < $1.opening.path : $0.reach > $1.reach
             }
@@ -36,7 +36,7 @@ extension LogStore {
         return result
     }
 
-    /// Removes copies that were not whole, if there is what they were copied from.
+    /// Removes incomplete `-future` copies whose source log exists, and returns the moves to restart.
     func giveUpCopies(of recovered: [RecoveredPartition]) -> [InterruptedMove] {
         let known = Dictionary(
             recovered.map { ($0.opening.partition, $0.directory.path) },
@@ -69,7 +69,7 @@ extension LogStore {
 }
 
 extension RecoveredPartition {
-    /// How far the log goes: by leader epoch, then by offset.
+    /// The log's latest leader epoch and end offset, by which duplicate logs are compared.
     fileprivate var reach: (Int32, Int64) {
         (contents.leaderEpochs.latest?.epoch.rawValue ?? -1, contents.logEndOffset.rawValue)
     }

@@ -3,10 +3,11 @@ public import RecordFormat
 internal import SystemIO
 
 extension LogManager {
-    /// The move of a partition's log that is going on.
+    /// The running move of a partition's log to another log directory, if any.
     public func move(of partition: TopicPartition) -> LogMove? { moves[partition] }
 
-    /// Has the next start begin the move anew if it is not over by then. Durable once `target` is synced.
+    /// Creates an empty `-future` directory, so that the next startup restarts the move if it is unfinished.
+    /// Durable once `target` is synced.
     ///
     /// - Parameter id: 128 random bits, for the name of a directory.
     public func announceMove(
@@ -33,8 +34,7 @@ extension LogManager {
         if directory.failure == nil { store.removeDirectory(path, of: directory) }
     }
 
-    /// Begins to move a log: makes an empty copy in another directory. What was there of an earlier move of
-    /// the partition is given up.
+    /// Begins moving a log by creating an empty copy in `target`. Discards the copy of any earlier move.
     ///
     /// - Parameter id: 128 random bits, for the name of the copy's directory.
     public func beginMove(
@@ -54,14 +54,14 @@ extension LogManager {
             throw LogError(reading: error)
         }
         var settings = source.configuration
-        // Whatever the source has is taken, also if it came with other settings.
+        // The copy must accept every batch of the source, even those written under other settings.
         settings.maximumBatchByteCount = Int(Int32.max)
         settings.segmentMilliseconds = .max
         let future = try PartitionLog.open(
             LogOpening(partition: partition, path: path, configuration: settings), in: directory, lane: lane)
         let move = LogMove(of: source, to: target, future: future)
         moves[partition] = move
-        // Compaction could remove a tombstone whose value is in the copy already.
+        // Pause compaction: it could remove a tombstone whose value was already copied.
         source.cancelCleaning()
         source.copyInProgress = CopyInProgress()
         do {
@@ -79,7 +79,8 @@ extension LogManager {
 
     private func copyMetadata(of source: PartitionLog, to future: PartitionLog) throws {
         if let birth = source.birth {
-            // Neither has held a record: with the first one it becomes durable.
+            // The source has no records yet, so the copy's topic ID also becomes durable with the first
+            // record.
             future.birth?.topicID = birth.topicID
             if let topicID = birth.topicID { try future.place.note(topicID) }
             return
@@ -95,7 +96,7 @@ extension LogManager {
         }
     }
 
-    /// Gives up a move; the log stays where it is.
+    /// Cancels a move and removes its copy; the log stays where it is.
     public func cancelMove(of partition: TopicPartition) {
         removeCopy(of: partition)
         withdrawMove(of: partition)
@@ -110,8 +111,8 @@ extension LogManager {
         }
     }
 
-    /// Ends a move that has copied all but a little: the copy is the partition's log from now on, and the old
-    /// one waits to be removed. Does the lane's writes at once, and waits for them. Durable on return.
+    /// Completes a move that is nearly caught up: copies the rest, makes the copy the partition's log, and
+    /// schedules the old log for removal. Blocks the lane for these writes. Durable on return.
     ///
     /// - Parameter id: 128 random bits, for the name of the old directory.
     /// - Returns: the new log; nil when there is more to copy first.
@@ -122,7 +123,8 @@ extension LogManager {
         let (source, future, target) = (move.source, move.future, move.target)
         guard try move.finishCopying() else { return nil }
         try future.takeOver(source)
-        // Before the directory has its name: without these the log would begin with records that are deleted.
+        // Checkpoint before the rename: otherwise a crash could lose the log start and expose deleted
+        // records.
         note(try future.prepareCheckpoint(), of: future)
         try target.checkpoints.write()
         do {
@@ -141,7 +143,8 @@ extension LogManager {
         return future
     }
 
-    /// The log that was moved away. If its disk has failed, the next start looks at what is left there.
+    /// Closes the source log of a finished move and schedules its removal. If its disk has failed, the next
+    /// startup deals with the files.
     private func retire(_ source: PartitionLog, id: (UInt64, UInt64)) {
         source.abandon()
         checkpoints(of: source)?.remove(source.partition)
@@ -149,15 +152,16 @@ extension LogManager {
         putLeftoversAway()
     }
 
-    /// A new log must not get the path of a leftover, which is renamed later.
+    /// Renames the old directory of a moved partition, or throws if the disk is full. Otherwise a new log
+    /// could get that path and be renamed to `-delete` later.
     func putAwayLeftover(of partition: TopicPartition) throws(LogError) {
         putLeftoversAway()
         guard let leftover = unnamedLeftovers.first(where: { $0.log.partition == partition }) else { return }
         throw .noSpace(path: leftover.log.directory.path)
     }
 
-    /// Gives logs that have moved away the names of deleted ones. On a full disk it is tried again later: as
-    /// long as the old name is there, a start compares the two logs.
+    /// Renames the source directories of finished moves to `-delete`. On a full disk this is retried later;
+    /// until then a startup would find both logs and keep the more advanced one.
     func putLeftoversAway() {
         guard !unnamedLeftovers.isEmpty else { return }
         unnamedLeftovers.removeAll { leftover in

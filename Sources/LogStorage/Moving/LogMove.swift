@@ -2,22 +2,22 @@ internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// A log on its way into another log directory while it is in use (KIP-113). On its lane.
+/// Moves a log to another log directory while it stays in use (KIP-113). Used on the log's lane.
 ///
-/// | state of the disk | what a start makes of it |
+/// | state of the disks | action at startup |
 /// | --- | --- |
-/// | `<topic>-<partition>` here, `...-future` there | the copy is removed, the move begins anew |
-/// | `<topic>-<partition>` in both | the log that goes further stays, the other becomes `-stray` |
-/// | `<topic>-<partition>` there, `...-delete` here | the move is over |
+/// | `<topic>-<partition>` in source, `...-future` in target | remove the copy and restart the move |
+/// | `<topic>-<partition>` in both | keep the more advanced log, rename the other to `-stray` |
+/// | `<topic>-<partition>` in target, `...-delete` in source | none: the move is complete |
 ///
-/// The copy is a log of its own, which takes batches as a follower does. It becomes the partition's when it
-/// has all that the other has, on stable storage; nothing is appended in between. So whichever of two logs of
-/// one partition goes further has everything that was ever acknowledged.
+/// The copy is a separate log that appends batches like a follower. It replaces the source once it has all
+/// records durably, with no append in between. So the more advanced of two logs of a partition has every
+/// acknowledged record.
 public final class LogMove: @unchecked Sendable {
-    // @unchecked: carried through other threads, touched on the lane of its logs.
+    // @unchecked: other threads only pass it along; it is accessed on the lane of its logs.
 
     public let source: PartitionLog
-    /// The copy.
+    /// The copy of the log in the target directory.
     public let future: PartitionLog
     let target: OpenedDirectory
 
@@ -29,29 +29,29 @@ public final class LogMove: @unchecked Sendable {
 
     public var partition: TopicPartition { source.partition }
     public var targetPath: String { target.directory.path }
-    /// Records that are not copied yet.
+    /// The number of offsets that are not copied yet.
     public var lag: Int64 { max(source.logEndOffset.rawValue - future.logEndOffset.rawValue, 0) }
 
-    /// What is to be copied next; nil when all that is written is.
-    /// - Parameter maximumByteCount: but at least one batch.
+    /// The next batches to copy; nil if all written batches are copied.
+    /// - Parameter maximumByteCount: limits the slice's size, but it always has at least one batch.
     public func nextSlice(maximumByteCount: Int) throws(LogError) -> LogSlice? {
         try followTruncation()
         if future.logEndOffset < source.logStartOffset {
-            // Retention was faster.
+            // Retention has deleted records that were not copied yet: restart the copy.
             try begin()
         }
-        // The log may start within the first batch, which the copy has to have whole.
+        // The log start offset may lie inside the first batch; that batch is copied whole.
         return try source.read(
             from: max(future.logEndOffset, source.logStartOffset), maximumByteCount: maximumByteCount,
             limit: .logEnd
         ).slice
     }
 
-    /// Whether the source was truncated since `nextSlice`. That slice is worthless then, and reading it may
-    /// have failed.
+    /// Whether the source was truncated since `nextSlice`. That slice must then be discarded, and reading it
+    /// may have failed.
     public var isSliceStale: Bool { source.copyInProgress?.truncatedOffset != nil }
 
-    /// Removes from the copy what a truncation has removed from the source.
+    /// Applies a truncation of the source log to the copy.
     private func followTruncation() throws(LogError) {
         guard let offset = source.copyInProgress?.truncatedOffset else { return }
         if offset > future.logStartOffset {
@@ -63,7 +63,7 @@ public final class LogMove: @unchecked Sendable {
         source.copyInProgress?.truncatedOffset = nil
     }
 
-    /// Begins with the first batch of the source.
+    /// Restarts the copy, empty, at the base offset of the source's first batch.
     func begin() throws(LogError) {
         let first = try source.read(from: source.logStartOffset, maximumByteCount: 1, limit: .logEnd)
         let start = first.slice?.firstOffset ?? source.writtenEndOffset
@@ -72,20 +72,21 @@ public final class LogMove: @unchecked Sendable {
         }
     }
 
-    /// Takes the bytes of `nextSlice`, queued on return, unless the slice is stale.
+    /// Queues the batches read from `nextSlice` for appending to the copy. Ignores them if the slice is
+    /// stale.
     public func append(_ batches: BufferSlice) throws(LogError) {
         if isSliceStale { return }
         _ = try future.appendAsFollower(batches, leaderHighWatermark: source.highWatermark, durably: false)
     }
 
-    /// Whether what is left is within one slice: the rest may be copied in one go.
+    /// Whether the uncopied batches fit into one slice, so that the move can be finished in one step.
     public func isNearEnd(maximumByteCount: Int) throws(LogError) -> Bool {
         guard let slice = try nextSlice(maximumByteCount: maximumByteCount) else { return true }
         return slice.nextOffset >= source.writtenEndOffset
     }
 
-    /// Copies what is left while the lane does nothing else, and brings both logs to stable storage.
-    /// - Returns: false when somebody appended meanwhile.
+    /// Copies the remaining batches and syncs both logs, blocking the lane.
+    /// - Returns: false if records were appended to the source meanwhile.
     func finishCopying() throws(LogError) -> Bool {
         try source.syncNow()
         while let slice = try nextSlice(maximumByteCount: Self.restByteCount) {
@@ -99,7 +100,7 @@ public final class LogMove: @unchecked Sendable {
 
     private static let restByteCount = 1 << 20
 
-    /// Reads a slice; any thread.
+    /// Reads the bytes of a slice into memory. Runs on any thread.
     public static func bytes(of slice: LogSlice) throws(LogError) -> BufferSlice {
         let buffer = IOBuffer(byteCount: slice.byteCount)
         var have = 0
@@ -120,9 +121,9 @@ public final class LogMove: @unchecked Sendable {
     }
 }
 
-/// What a log notes for the `LogMove` that copies it.
+/// The state that a log keeps for the `LogMove` that is copying it.
 struct CopyInProgress {
-    /// The lowest offset that the log was truncated to since the move last looked.
+    /// The lowest offset that the log was truncated to and that the move has not yet applied to its copy.
     var truncatedOffset: Offset?
 
     mutating func noteTruncation(to offset: Offset) {
@@ -131,8 +132,8 @@ struct CopyInProgress {
 }
 
 extension PartitionLog {
-    /// Takes over from a log with the same batches what does not follow from them, or does only as far as
-    /// they are still there: producers, epochs without records, where it starts.
+    /// Takes over the state of a move's source log that the copied batches do not fully determine: settings,
+    /// high watermark, log start offset, producers, leader epochs and the purged end offset.
     func takeOver(_ source: PartitionLog) throws(LogError) {
         updateConfiguration(source.configuration)
         advanceHighWatermark(to: source.highWatermark)
