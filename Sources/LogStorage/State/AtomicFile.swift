@@ -3,12 +3,10 @@ public import SystemIO
 
 /// Small files that are read and replaced as a whole.
 public enum AtomicFile {
-    /// Replaces the file under `path`. On return the new content is on stable storage under that name; after
-    /// an error or a crash at any moment there is the old content or the new one, never a mixture, and
-    /// perhaps a file `.tmp`.
+    /// Atomically replaces the file at `path`; the new content is durable on return. An error or a crash
+    /// leaves either the old or the new content, and perhaps a `.tmp` file.
     ///
-    /// It may be tried again after an error, unless a sync failed: then nothing more is known about the
-    /// directory.
+    /// May be retried after an error, unless a sync failed: the directory's state is then unknown.
     ///
     /// Writes to one path may not overlap.
     public static func replace(
@@ -27,8 +25,8 @@ public enum AtomicFile {
         }
     }
 
-    /// A new file even where a replacement that did not finish left one: it may have failed to sync, and what
-    /// the kernel thinks of its pages is not known.
+    /// Creates a new file, first removing one left by an unfinished replacement. That file's sync may have
+    /// failed, so the state of its cached pages is unknown.
     private static func createAnew(_ path: String, _ fileSystem: any FileSystem) throws(IOError) -> any File {
         do throws(IOError) {
             return try fileSystem.open(path, .createNew)
@@ -39,7 +37,7 @@ public enum AtomicFile {
         }
     }
 
-    /// All of a file, nil when there is none.
+    /// Reads a whole file; nil if it does not exist.
     /// - Parameter maximumByteCount: a larger file is refused before it is read.
     public static func read(
         _ path: String, maximumByteCount: Int, _ fileSystem: any FileSystem

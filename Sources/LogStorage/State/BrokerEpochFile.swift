@@ -1,13 +1,13 @@
 // `.dmq_brokerepoch`: the epoch of the broker's last registration, a decimal number and a line feed. Written
-// before the broker takes part in the cluster, and kept at the end: a broker that names this epoch at its
-// next start has the log directory with which it ran last, so that all records are there that it had synced.
+// before the broker takes part in the cluster, and kept at shutdown. A broker that reports this epoch at its
+// next startup proves that it has the same log directory, and so all records that it had synced.
 
 internal import Base
 internal import SystemIO
 
-/// The epoch of the broker that uses a log directory.
+/// Reads and writes the file that stores the broker's last epoch in a log directory.
 public enum BrokerEpochFile {
-    /// Nil when there is no file, or none that can be made out: then nothing is known about the last run.
+    /// Reads the stored broker epoch; nil if the file is missing or malformed.
     static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
         try NumberFile.read(path, fileSystem)
     }
@@ -24,8 +24,8 @@ public enum BrokerEpochFile {
         }
     }
 
-    /// On a full disk the old file still has its block. A crash may leave a file that `parse` refuses, which
-    /// is no worse than the old epoch.
+    /// Overwrites the file in place, which works on a full disk because its block is already allocated. A
+    /// crash may leave a malformed file, which is no worse than a stale epoch.
     private static func overwrite(_ file: any File, with bytes: [UInt8]) throws(StateFileError) {
         do throws(IOError) {
             try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
@@ -36,6 +36,6 @@ public enum BrokerEpochFile {
         }
     }
 
-    /// Nil when it is not the content of such a file.
+    /// Parses the broker epoch from the file's content; nil if it is malformed.
     public static func parse(_ bytes: [UInt8]) -> Int64? { NumberFile.parse(bytes) }
 }

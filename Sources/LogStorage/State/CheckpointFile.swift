@@ -5,9 +5,8 @@
 //   2         number of entries
 //   3, ...    an entry: fields separated by one space
 //
-// A file is replaced as a whole (see AtomicFile.swift), so that it is either the old one or the new one. It
-// has no checksum; whatever deviates from the format is refused. What may be done when a file is lost stands
-// with each kind.
+// A file is replaced atomically (see AtomicFile.swift). It has no checksum; any deviation from the format is
+// rejected. The source file of each kind of checkpoint describes what happens if it is lost.
 
 internal import Base
 
@@ -17,10 +16,10 @@ struct CheckpointReader {
 
     private let bytes: [UInt8]
     private let path: String
-    /// Ends every complaint: what to do.
+    /// Advice for the operator, appended to every error message.
     private let remedy: String
     private var position = 0
-    /// Counted from 1; 0 before the first line.
+    /// The current line number, counted from 1; 0 before the first line.
     private(set) var line = 0
     private var lineEnd = 0
 
@@ -34,8 +33,8 @@ struct CheckpointReader {
         .malformed(path: path, line: line == 0 ? nil : line, reason: "\(reason); \(remedy)")
     }
 
-    /// Reads version and number of entries, then has `entry` read each of them, and sees to it that nothing
-    /// follows.
+    /// Reads the version and the entry count, calls `entry` to parse each entry, and rejects trailing
+    /// content.
     mutating func readEntries(
         _ entry: (inout CheckpointReader) throws(StateFileError) -> Void
     ) throws(StateFileError) {
@@ -62,7 +61,7 @@ struct CheckpointReader {
         guard position < bytes.count else { throw malformed("the file ends before \(expected())") }
         var end = position
         while end < bytes.count && bytes[end] != UInt8(ascii: "\n") { end += 1 }
-        // A cut number would otherwise pass for a whole one.
+        // Require the line feed, or a truncated number would be accepted as a complete one.
         guard end < bytes.count else { throw malformed("the line is not ended, so the file was cut off") }
         lineEnd = end
     }
@@ -105,7 +104,7 @@ struct CheckpointReader {
         return text
     }
 
-    /// The bytes as they may stand in a message: short, and without control characters.
+    /// Quotes the bytes for an error message, shortened and without control characters.
     private func quoted(_ range: Range<Int>) -> String { quotedText(bytes[range]) }
 }
 

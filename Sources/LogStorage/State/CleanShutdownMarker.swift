@@ -16,17 +16,17 @@ public import SystemIO
 
 /// The marker of a clean stop in a log directory.
 public struct CleanShutdownMarker: Hashable, Sendable {
-    /// A good file has at most 48 bytes.
+    /// The largest marker file that is read. A valid one has at most 48 bytes.
     public static let maximumByteCount = 4096
     static let prefix = "{\"version\":0,\"brokerEpoch\":"
 
-    /// -1: not known.
+    /// The broker's epoch at shutdown (KIP-966); -1 if unknown.
     public let brokerEpoch: Int64
 
     public init(brokerEpoch: Int64 = -1) { self.brokerEpoch = brokerEpoch }
 
-    /// Nil when there is no file. A file that cannot be made out is an error: then do not take the stop for
-    /// clean.
+    /// Reads the marker; nil if the file is missing. Throws if it is malformed, in which case the caller must
+    /// treat the shutdown as unclean.
     public static func read(
         _ path: String, _ fileSystem: any FileSystem
     ) throws(StateFileError) -> CleanShutdownMarker? {
@@ -41,7 +41,7 @@ public struct CleanShutdownMarker: Hashable, Sendable {
         try AtomicFile.replace(path, with: encoded(), fileSystem)
     }
 
-    /// Removes the file if there is one. On return it will not be there after a crash either.
+    /// Removes the marker file, if it exists, durably.
     public static func remove(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) {
         do throws(IOError) {
             let names = try fileSystem.openDirectory(LogLayout.parent(of: path))
@@ -57,8 +57,8 @@ public struct CleanShutdownMarker: Hashable, Sendable {
         }
     }
 
-    /// Accepts nothing, and the object with white space between its parts and its keys in either order.
-    /// - Parameter path: for messages.
+    /// Parses the marker. Accepts an empty file, any white space, and the two keys in either order.
+    /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {
         let compact = bytes.filter { $0 != 0x20 && $0 != 0x0A && $0 != 0x0D && $0 != 0x09 }
         if compact.isEmpty {

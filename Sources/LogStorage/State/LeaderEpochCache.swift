@@ -22,19 +22,18 @@ public struct EpochEntry: Hashable, Sendable {
     }
 }
 
-/// The leader epochs of a partition and where they began. A value: it touches no file but in `read` and
-/// `write`.
+/// The leader epochs of a partition with their start offsets. Only `read` and `write` access the file.
 public struct LeaderEpochCache: Sendable {
-    /// Enough for half a million epochs.
+    /// The largest checkpoint file that is read; enough for half a million epochs.
     public static let maximumByteCount = 16 << 20
-    /// What `endOffset` answers when it does not know.
+    /// The offset that `endOffset` returns for an unknown epoch.
     public static let undefinedOffset = Offset(-1)
 
-    /// Oldest first.
+    /// The epochs with their start offsets, oldest first.
     public private(set) var entries: [EpochEntry] = []
-    /// Whether the file, if there is one, says something else.
+    /// Whether the entries have changed since the checkpoint file was last read or written.
     public private(set) var isDirty = false
-    /// Where the first of the epochs began that were assigned since the file was written.
+    /// The lowest start offset of the epochs assigned since the file was written; nil if there are none.
     public private(set) var unwrittenFrom: Offset?
 
     public init() {}
@@ -79,14 +78,13 @@ public struct LeaderEpochCache: Sendable {
         return (count == 0 ? epoch : entries[count - 1].epoch, entries[count].startOffset)
     }
 
-    /// The epoch of the record at `offset`; nil below the first known one. Above the log's end it means
-    /// nothing.
+    /// The epoch of the record at `offset`; nil below the first known epoch. Meaningless above the log end.
     public func epoch(for offset: Offset) -> LeaderEpoch? {
         let count = countOfEntries { $0.startOffset <= offset }
         return count == 0 ? nil : entries[count - 1].epoch
     }
 
-    /// Drops the epochs that began at or after `offset`, for the log was cut there.
+    /// Removes the epochs that start at or after `offset`, after the log was truncated there.
     /// - Returns: whether anything changed.
     @discardableResult
     public mutating func truncateFromEnd(_ offset: Offset) -> Bool {
@@ -96,8 +94,8 @@ public struct LeaderEpochCache: Sendable {
         return true
     }
 
-    /// Drops the epochs that ended at or before `offset`, for the log starts there now; the one that `offset`
-    /// lies in begins there from now on.
+    /// Removes the epochs that end at or before `offset`, the new log start offset. The epoch that contains
+    /// `offset` then starts there.
     /// - Returns: whether anything changed.
     @discardableResult
     public mutating func truncateFromStart(_ offset: Offset) -> Bool {
@@ -110,7 +108,7 @@ public struct LeaderEpochCache: Sendable {
         return true
     }
 
-    /// Forgets all epochs, as when the log starts anew somewhere else.
+    /// Removes all epochs, as needed after a full truncation of the log.
     public mutating func removeAll() {
         if !entries.isEmpty { isDirty = true }
         entries.removeAll()
@@ -129,7 +127,7 @@ public struct LeaderEpochCache: Sendable {
         return low
     }
 
-    /// Nil when there is no file.
+    /// Reads a leader epoch checkpoint; nil if the file does not exist.
     public static func read(
         _ path: String, _ fileSystem: any FileSystem
     ) throws(StateFileError) -> LeaderEpochCache? {
@@ -146,7 +144,8 @@ public struct LeaderEpochCache: Sendable {
         unwrittenFrom = nil
     }
 
-    /// - Parameter path: for messages.
+    /// Parses a leader epoch checkpoint.
+    /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {
         var entries: [EpochEntry] = []
         var reader = CheckpointReader(

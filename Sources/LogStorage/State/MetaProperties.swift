@@ -1,4 +1,4 @@
-// `meta.properties`: whose log directory this is. A Java properties file (see JavaProperties.swift):
+// `meta.properties`: the cluster and node of a log directory. A Java properties file (JavaProperties.swift):
 //
 //   key           meaning
 //   version       1
@@ -7,16 +7,16 @@
 //   directory.id  of the directory itself (KIP-858), 22 characters of base64url; older directories have none
 //
 // Comments, unknown keys and the order of the lines are kept. It has no checksum, and is replaced as a whole.
-// It cannot be rebuilt: without it a directory is not taken for one of ours.
+// It cannot be rebuilt: without it, a directory that has other files is rejected at startup.
 
 internal import Base
 public import RecordFormat
 public import SystemIO
 internal import TextFormats
 
-/// Whose log directory this is.
+/// The content of `meta.properties`: the IDs of a log directory's cluster and node, and its own ID.
 public struct MetaProperties: Hashable, Sendable {
-    /// A good file has about 130 bytes.
+    /// The largest file that is read. A valid one has about 130 bytes.
     public static let maximumByteCount = 64 << 10
     static let supportedVersion = "1"
     private static let remedy = "restore the file from a copy, or format the directory if it holds nothing"
@@ -49,18 +49,18 @@ public struct MetaProperties: Hashable, Sendable {
         properties[Key.clusterID] = clusterID
     }
 
-    /// Gives the directory an ID, as an upgrade does.
+    /// Sets `directory.id`, for example when upgrading a directory that has none.
     public mutating func setDirectoryID(_ directoryID: DirectoryID?) {
         self.directoryID = directoryID
         properties[Key.directoryID] = directoryID?.description
     }
 
-    /// Any property, also those that mean nothing to us.
+    /// The value of any property in the file, including those that dmq does not use.
     public subscript(key: String) -> String? { properties[key] }
     /// The keys in the order of the file.
     public var keys: [String] { properties.keys }
 
-    /// Nil when there is no file.
+    /// Reads `meta.properties`; nil if the file does not exist.
     public static func read(
         _ path: String, _ fileSystem: any FileSystem
     ) throws(StateFileError) -> MetaProperties? {
@@ -75,7 +75,8 @@ public struct MetaProperties: Hashable, Sendable {
         try AtomicFile.replace(path, with: encoded(), fileSystem)
     }
 
-    /// - Parameter path: for messages.
+    /// Parses and validates `meta.properties`.
+    /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {
         func malformed(_ reason: String) -> StateFileError {
             .malformed(path: path, line: nil, reason: "\(reason); \(Self.remedy)")

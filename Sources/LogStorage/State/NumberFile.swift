@@ -4,7 +4,7 @@ internal import SystemIO
 enum NumberFile {
     private static let maximumByteCount = 64
 
-    /// Nil when the file is missing or malformed.
+    /// Reads the number; nil if the file is missing or malformed.
     static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
         do throws(StateFileError) {
             return try AtomicFile.read(path, maximumByteCount: maximumByteCount, fileSystem).flatMap(parse)

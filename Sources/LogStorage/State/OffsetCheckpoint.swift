@@ -7,15 +7,14 @@
 //   partition  0 ... 2^31-1
 //   offset     0 or more
 //
-// The order of the entries means nothing; no partition has two. When a file is lost: without recovery points
-// all logs are recovered from their start, without log start offsets they begin with their first segment,
-// without high watermarks these are found again by replication, without cleaner offsets compaction begins
-// from the start.
+// The entries are unordered, with at most one per partition. If a file is lost: without recovery points all
+// logs are recovered from their start; without log start offsets they begin at their first segment; high
+// watermarks are restored by replication; without cleaner offsets compaction starts over.
 
 public import RecordFormat
 public import SystemIO
 
-/// An offset for each of many partitions, as kept in a log directory.
+/// The content of an offset checkpoint file: one offset for each partition of a log directory.
 public struct OffsetCheckpoint: Hashable, Sendable {
     /// A line of the file.
     public struct Entry: Hashable, Sendable {
@@ -28,10 +27,10 @@ public struct OffsetCheckpoint: Hashable, Sendable {
         }
     }
 
-    /// Enough for more than two million partitions with names of ordinary length.
+    /// The largest file that is read; enough for over two million partitions with typical names.
     public static let maximumByteCount = 64 << 20
 
-    /// In the order of the file. No partition may be in it twice.
+    /// The entries in file order. A partition may appear only once.
     public var entries: [Entry]
 
     public init(_ entries: [Entry] = []) { self.entries = entries }
@@ -41,7 +40,7 @@ public struct OffsetCheckpoint: Hashable, Sendable {
         Dictionary(entries.map { ($0.partition, $0.offset) }, uniquingKeysWith: { _, last in last })
     }
 
-    /// Nil when there is no file.
+    /// Reads an offset checkpoint; nil if the file does not exist.
     public static func read(
         _ path: String, _ fileSystem: any FileSystem
     ) throws(StateFileError) -> OffsetCheckpoint? {
@@ -56,7 +55,8 @@ public struct OffsetCheckpoint: Hashable, Sendable {
         try AtomicFile.replace(path, with: encoded(), fileSystem)
     }
 
-    /// - Parameter path: for messages.
+    /// Parses an offset checkpoint.
+    /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {
         var entries: [Entry] = []
         var seen: Set<TopicPartition> = []

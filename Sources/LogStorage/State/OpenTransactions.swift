@@ -2,10 +2,10 @@ internal import RecordFormat
 
 /// The transactions of a partition that have no marker yet, by their first offset.
 ///
-/// Transactions begin in the order of their offsets, so a sorted array that grows at its end is a complete
-/// order: the oldest is found at once, any other by bisection. Decided ones are marked, skipped at the front,
-/// and swept out when they are half of the array; every operation is constant or logarithmic, amortised, and
-/// none allocates once the array has its size.
+/// Transactions begin in offset order, so appending keeps the array sorted: the oldest is at the front, and
+/// any other is found by binary search. Decided (committed or aborted) transactions are flagged, skipped at
+/// the front, and removed once they make up half the array. Each operation takes amortised constant or
+/// logarithmic time, and none allocates once the array has grown to its size.
 struct OngoingTransactions: Sendable {
     struct Transaction: Sendable {
         let producerID: ProducerID
@@ -13,11 +13,11 @@ struct OngoingTransactions: Sendable {
         var isDecided = false
     }
 
-    /// Arrays shorter than this are not worth sweeping.
+    /// Decided transactions are only swept out of arrays with at least this many elements.
     private static let smallestSweptCount = 64
 
     private var transactions: [Transaction] = []
-    /// Everything before it is decided.
+    /// The index of the oldest open transaction; all elements before it are decided.
     private var head = 0
     private var decidedCount = 0
 
@@ -40,7 +40,7 @@ struct OngoingTransactions: Sendable {
     mutating func begin(producerID: ProducerID, firstOffset: Offset) {
         let transaction = Transaction(producerID: producerID, firstOffset: firstOffset)
         if !transactions.isEmpty && transactions[transactions.count - 1].firstOffset >= firstOffset {
-            // Only a snapshot, whose entries are in no order, gets here.
+            // Only loading a snapshot, whose entries are unordered, adds transactions out of order.
             let index = lowerBound(firstOffset)
             transactions.insert(transaction, at: index)
             head = min(head, index)
@@ -49,7 +49,7 @@ struct OngoingTransactions: Sendable {
         }
     }
 
-    /// Takes a transaction out. Returns whether it was there.
+    /// Removes a transaction that was committed or aborted. Returns false if it was not open.
     mutating func decide(producerID: ProducerID, firstOffset: Offset) -> Bool {
         var index = lowerBound(firstOffset)
         while index < transactions.count, transactions[index].firstOffset == firstOffset {
@@ -79,7 +79,7 @@ struct OngoingTransactions: Sendable {
         }
     }
 
-    /// Moves the open transactions together, in their order.
+    /// Removes the decided transactions from the array, keeping the open ones in order.
     private mutating func sweep() {
         var end = 0
         var index = head
@@ -95,7 +95,7 @@ struct OngoingTransactions: Sendable {
         decidedCount = 0
     }
 
-    /// Place of the first transaction, decided or not, that begins at `firstOffset` or later.
+    /// The index of the first transaction, decided or not, that begins at or after `firstOffset`.
     private func lowerBound(_ firstOffset: Offset) -> Int {
         var low = 0
         var high = transactions.count
@@ -107,12 +107,12 @@ struct OngoingTransactions: Sendable {
     }
 }
 
-/// The transactions whose markers the high watermark has not passed: decided, but the decision could still be
-/// lost with this leader.
+/// The transactions whose markers the high watermark has not passed. They are decided, but the markers could
+/// still be lost if this leader fails.
 ///
-/// Only the smallest first offset among them is asked for, and they leave in the order of their markers. So a
-/// transaction that began later and ended earlier than another can never be the answer and is dropped at
-/// once; what is left rises in both offsets, and its front is the answer.
+/// Only their smallest first offset is needed, and they are removed in marker order. So a transaction that
+/// began later and ended earlier than another is dropped at once. The rest ascend in both offsets, and the
+/// front element has the smallest first offset.
 struct UnreplicatedTransactions: Sendable {
     private struct Transaction: Sendable {
         let firstOffset: Offset
@@ -122,7 +122,7 @@ struct UnreplicatedTransactions: Sendable {
     private var transactions: [Transaction] = []
     private var head = 0
 
-    /// The smallest first offset.
+    /// The smallest first offset of the unreplicated transactions; nil if there are none.
     var firstOffset: Offset? { head < transactions.count ? transactions[head].firstOffset : nil }
     var isEmpty: Bool { head == transactions.count }
 
@@ -137,7 +137,7 @@ struct UnreplicatedTransactions: Sendable {
         transactions.append(Transaction(firstOffset: completed.firstOffset, lastOffset: lastOffset))
     }
 
-    /// Drops what ended before `offset`.
+    /// Removes the transactions whose markers lie below `offset`.
     mutating func remove(endedBefore offset: Offset) {
         while head < transactions.count, transactions[head].lastOffset < offset { head += 1 }
         if head == transactions.count {

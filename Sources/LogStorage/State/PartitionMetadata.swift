@@ -5,29 +5,29 @@
 //   1     version: 0
 //   2     topic_id: <22 characters of base64url>
 //
-// It has no checksum, and is replaced as a whole. When it is lost it is written anew once the topic's ID is
-// known; until then the directory could be taken for that of an older topic of the same name.
+// It has no checksum, and is replaced as a whole. If lost, it is rewritten once the topic ID is known; until
+// then the directory could be mistaken for that of an older topic of the same name.
 
 internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// Which topic a partition's directory belongs to.
+/// The content of `partition.metadata`: the ID of the topic that a partition directory belongs to.
 public struct PartitionMetadata: Hashable, Sendable {
-    /// A good file has 43 bytes.
+    /// The largest file that is read. A valid one has 43 bytes.
     public static let maximumByteCount = 4096
     static let versionKey = "version: "
     static let topicIDKey = "topic_id: "
     private static let remedy =
         "restore the file, or remove it if the directory is surely that of the present topic"
 
-    /// Not `TopicID.none`.
+    /// The topic's ID; never `TopicID.none`.
     public let topicID: TopicID
 
     public init(topicID: TopicID) { self.topicID = topicID }
 
-    /// Nil when there is no file, or only what a power cut left of one that was written by `writeUnsynced`:
-    /// no bytes, or zeros.
+    /// Reads `partition.metadata`. Nil if the file is missing, empty or all zeros, as a power failure after
+    /// `writeUnsynced` may leave it.
     public static func read(
         _ path: String, _ fileSystem: any FileSystem
     ) throws(StateFileError) -> PartitionMetadata? {
@@ -36,8 +36,8 @@ public struct PartitionMetadata: Hashable, Sendable {
         return try PartitionMetadata(parsing: bytes, path: path)
     }
 
-    /// The file of the log in `directory`. Nil also if it is damaged and the log has never held a record: it
-    /// is not synced before, so a power cut may leave any bytes.
+    /// Reads `partition.metadata` of the log in `directory`. A malformed file gives nil if the log has never
+    /// held a record: the file is unsynced until then, so a power failure may leave any bytes.
     static func read(ofLog directory: String, _ fileSystem: any FileSystem) throws -> PartitionMetadata? {
         do {
             return try read(LogLayout.path(directory, LogLayout.partitionMetadata), fileSystem)
@@ -63,7 +63,8 @@ public struct PartitionMetadata: Hashable, Sendable {
         try AtomicFile.replace(path, with: encoded(), fileSystem)
     }
 
-    /// - Parameter path: for messages.
+    /// Parses `partition.metadata`.
+    /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {
         var lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         if lines.count == 3, lines[2].isEmpty { lines.removeLast() }

@@ -1,9 +1,9 @@
 internal import Base
 public import RecordFormat
 
-/// A batch that a producer has appended: enough to recognise it when it is sent again and to answer for it.
+/// The metadata of a producer's appended batch, with which a retry is detected and answered.
 public struct AppendedBatch: Sendable, Hashable {
-    /// -1 for batches of coordinators, which carry no sequence.
+    /// The sequence number of the first record; -1 for a coordinator's batch, which has none.
     public let firstSequence: SequenceNumber
     public let lastSequence: SequenceNumber
     /// Base offset of the batch.
@@ -12,7 +12,7 @@ public struct AppendedBatch: Sendable, Hashable {
     /// Largest timestamp of the batch; with LogAppendTime the time of the append.
     public let timestamp: Timestamp
 
-    /// `lastOffset - firstOffset`, and `lastSequence - firstSequence` but for wrapping.
+    /// `lastOffset - firstOffset`. Also equals `lastSequence - firstSequence`, unless the sequence wrapped.
     public var offsetDelta: Int32 { Int32(truncatingIfNeeded: lastOffset - firstOffset) }
 
     /// - Parameter offsetDelta: `lastOffset - firstOffset`, 0 or more.
@@ -26,27 +26,27 @@ public struct AppendedBatch: Sendable, Hashable {
 }
 
 extension SequenceNumber {
-    /// The number `count` records earlier, wrapping from 0 to 2^31 - 1; none stays none.
+    /// The sequence number `count` records earlier, wrapping from 0 to 2^31 - 1. `.none` stays `.none`.
     func retreated(by count: Int32) -> SequenceNumber {
         guard self != .none else { return .none }
         let difference = Int64(rawValue) - Int64(count)
         return SequenceNumber(Int32(truncatingIfNeeded: difference < 0 ? difference + 1 << 31 : difference))
     }
 
-    /// The number that must follow this one: 0 after 2^31 - 1, and 0 after none.
+    /// The next sequence number: 0 after 2^31 - 1, and 0 after `.none`.
     var next: SequenceNumber { SequenceNumber(rawValue == .max ? 0 : rawValue + 1) }
 
-    /// Whether `last` is this number or one after it. Sequences wrap: half of them are before `last`.
+    /// Whether this sequence number equals or precedes `last`. Sequence numbers wrap, so half of the range
+    /// counts as before `last`.
     func isAtOrBefore(_ last: SequenceNumber) -> Bool {
         last != .none && (last.rawValue &- rawValue) & Int32.max <= Int32.max / 2
     }
 }
 
-/// What a partition remembers of one producer: fixed size, so that a table of entries needs no memory per
-/// append.
+/// The state of one producer in a partition. Has a fixed size, so that an append allocates nothing.
 public struct ProducerEntry: Sendable {
-    /// Batches that are remembered: a producer may have five requests in flight (KIP-98), so a repeated batch
-    /// is one of the last five.
+    /// The number of batches kept per producer. A producer may have five requests in flight (KIP-98), so a
+    /// retry is always one of the last five.
     public static let retainedBatchCount = 5
 
     public let producerID: ProducerID
@@ -57,9 +57,9 @@ public struct ProducerEntry: Sendable {
     public internal(set) var lastTimestamp: Timestamp
     /// Offset of the first record of the open transaction; nil when none is open.
     public internal(set) var currentTransactionFirstOffset: Offset?
-    /// Batches in `ring`: 0 ... 5.
+    /// The number of retained batches: 0 ... 5.
     public private(set) var batchCount: Int
-    /// Place of the oldest batch in `ring`.
+    /// The index of the oldest batch in `ring`.
     private var oldest: Int
     private var ring: InlineArray<5, AppendedBatch>
 
@@ -96,7 +96,7 @@ public struct ProducerEntry: Sendable {
     }
     /// Offset of the last data record; -1 when no batch is retained.
     public var lastDataOffset: Offset { lastBatch?.lastOffset ?? Offset(-1) }
-    /// 0 when no batch is retained.
+    /// The offset delta of the newest retained batch; 0 if there is none.
     public var lastOffsetDelta: Int32 { lastBatch?.offsetDelta ?? 0 }
 
     /// The retained batch with exactly these sequences, sent in this epoch and appended at `firstOffset` or
@@ -107,7 +107,7 @@ public struct ProducerEntry: Sendable {
         let lastSequence = header.lastSequence
         // Through a span, batches are compared without being copied.
         let ring = ring.span
-        // Oldest first; the ring is only turned when it is full.
+        // Search oldest first. `oldest` only moves once the ring is full.
         var place = oldest
         for _ in 0..<batchCount {
             if ring[place].lastSequence == lastSequence, ring[place].firstSequence == firstSequence,
@@ -120,7 +120,7 @@ public struct ProducerEntry: Sendable {
         return nil
     }
 
-    /// A new epoch starts with no batches.
+    /// Sets the producer epoch. If it changes, the retained batches are cleared.
     mutating func adopt(_ epoch: ProducerEpoch) {
         guard epoch != producerEpoch else { return }
         producerEpoch = epoch
@@ -128,7 +128,7 @@ public struct ProducerEntry: Sendable {
         oldest = 0
     }
 
-    /// Remembers a batch in place of the oldest.
+    /// Adds a batch to the ring, replacing the oldest if the ring is full.
     mutating func retain(_ batch: AppendedBatch) {
         if batchCount == Self.retainedBatchCount {
             ring[oldest] = batch
@@ -139,8 +139,7 @@ public struct ProducerEntry: Sendable {
         }
     }
 
-    /// Whether nothing was heard of the producer for so long that it may be forgotten. Never during a
-    /// transaction.
+    /// Whether the producer has been idle for `expirationMilliseconds` and has no open transaction.
     func isExpired(now: Timestamp, after expirationMilliseconds: Int64) -> Bool {
         guard currentTransactionFirstOffset == nil else { return false }
         return now.rawValue.subtractingSaturated(lastTimestamp.rawValue) >= expirationMilliseconds
@@ -148,7 +147,7 @@ public struct ProducerEntry: Sendable {
 }
 
 extension ProducerEntry: Equatable {
-    /// Equal when all that can be asked of them is equal, whatever the place in the ring.
+    /// Compares all fields and the retained batches, regardless of their positions in the ring.
     public static func == (left: ProducerEntry, right: ProducerEntry) -> Bool {
         guard left.producerID == right.producerID, left.producerEpoch == right.producerEpoch,
             left.coordinatorEpoch == right.coordinatorEpoch, left.lastTimestamp == right.lastTimestamp,

@@ -18,24 +18,24 @@ internal import RecordFormat
 //         34    4 coordinatorEpoch            of the last marker; -1: none
 //         38    8 currentTxnFirstOffset       first offset of the open transaction; -1: none is open
 //
-// Of the five batches that are remembered, the last is in the file. The file ends with the last entry. It is
-// valid when its CRC and its length are right and each entry is possible; otherwise it is dropped, and the
-// state is rebuilt from an older snapshot and the log after it.
+// Only the last of a producer's five retained batches is stored. The file ends with the last entry. It is
+// valid if its CRC, its length and all field values are; otherwise it is dropped, and the state is rebuilt
+// from an older snapshot and the log after it.
 
-/// Why bytes are no producer snapshot. Nothing is lost: the state is rebuilt from the log.
+/// The reason why a producer snapshot is invalid. No data is lost: the state is rebuilt from the log.
 public enum ProducerSnapshotError: Error, Hashable, Sendable {
     /// The file is shorter than its 10 bytes of header.
     case truncated(byteCount: Int)
     /// Bytes 0 and 1 hold a version that is not known.
     case unsupportedVersion(Int16)
-    /// The entry count at position 6 needs another length than that of the file.
+    /// The entry count at position 6 does not match the file's length.
     case wrongByteCount(entryCount: Int32, byteCount: Int)
-    /// The CRC at position 2 is not that of what follows it.
+    /// The CRC at position 2 does not match the bytes after it.
     case wrongChecksum(stored: UInt32, computed: UInt32)
-    /// A value that no entry can have.
+    /// A field of an entry has an invalid value.
     case invalidField(position: Int, field: Field, value: Int64)
 
-    /// The fields that can be wrong on their own.
+    /// The fields of a snapshot entry whose values are validated.
     public enum Field: String, Hashable, Sendable {
         case producerID, producerEpoch, lastSequence, lastOffset, offsetDelta, coordinatorEpoch
         case currentTransactionFirstOffset
@@ -67,7 +67,7 @@ extension ProducerSnapshotError: CustomStringConvertible {
     }
 }
 
-/// Producer snapshots as bytes, in Kafka's format.
+/// Encodes and decodes producer snapshots in Kafka's format.
 public enum ProducerSnapshotFile {
     /// The only version that is read or written.
     public static let version: Int16 = 1
@@ -96,7 +96,7 @@ public enum ProducerSnapshotFile {
     /// Bytes of an entry: 46.
     public static let entryByteCount = EntryField.end
 
-    /// The bytes of a snapshot of `states`, to be stored under the name of their `mapEndOffset`.
+    /// Encodes a snapshot of `states`. The file must be named after their `mapEndOffset`.
     public static func encode(_ states: ProducerStates) -> [UInt8] { encode(states.entries) }
 
     /// The bytes of a snapshot of `entries`, in their order.
@@ -162,7 +162,7 @@ public enum ProducerSnapshotFile {
         }
     }
 
-    /// The 46 bytes of an entry, of which nothing is checked yet.
+    /// The raw fields of a 46-byte snapshot entry, before validation.
     private struct StoredEntry {
         let producerID: Int64
         let producerEpoch: Int16
@@ -184,7 +184,8 @@ public enum ProducerSnapshotFile {
             firstOffset = try next(&reader)
         }
 
-        /// - Parameter position: of the entry in the file.
+        /// Validates the fields and converts them to a `ProducerEntry`.
+        /// - Parameter position: the entry's position in the file, for errors.
         func validated(position: Int) throws(ProducerSnapshotError) -> ProducerEntry {
             if let (field, place, value) = invalidField {
                 throw .invalidField(position: position + place, field: field, value: value)
@@ -202,11 +203,11 @@ public enum ProducerSnapshotFile {
             return entry
         }
 
-        /// The first field that holds what no entry can have, its place in the entry, and its value.
+        /// The first invalid field, with its byte position in the entry and its value; nil if all are valid.
         private var invalidField: (ProducerSnapshotError.Field, Int, Int64)? {
             if producerID < 0 { return (.producerID, EntryField.producerID, producerID) }
             if producerEpoch < -1 { return (.producerEpoch, EntryField.producerEpoch, Int64(producerEpoch)) }
-            // The offset after the last one must exist, too.
+            // `Int64.max` is invalid too, because the next offset would overflow.
             if lastOffset < -1 || lastOffset == .max {
                 return (.lastOffset, EntryField.lastOffset, lastOffset)
             }

@@ -1,7 +1,7 @@
 public import RecordFormat
 
-/// Why a batch of an idempotent or transactional producer is not appended. Each case becomes one Kafka error
-/// code, named with it; nothing of the state changed when one is thrown.
+/// The reason why a batch of an idempotent or transactional producer is rejected. Each case names its Kafka
+/// error code. The producer state is unchanged when one is thrown.
 public enum ProducerStateError: Error, Hashable, Sendable {
     /// OUT_OF_ORDER_SEQUENCE_NUMBER: there is a gap between the producer's last batch and this one, or an old
     /// batch is sent again that is no longer among the retained ones.
@@ -9,9 +9,9 @@ public enum ProducerStateError: Error, Hashable, Sendable {
         producerID: ProducerID, producerEpoch: ProducerEpoch, expected: SequenceNumber,
         received: SequenceNumber)
 
-    /// UNKNOWN_PRODUCER_ID: the batch begins a transaction with a sequence that an ended one has used.
-    /// librdkafka sends such batches after an abort, for which it purged records that it had sent without
-    /// getting a response. This error has it abort once more and continue in a new epoch.
+    /// UNKNOWN_PRODUCER_ID: the batch begins a transaction with a sequence number that an earlier transaction
+    /// used. librdkafka sends such batches after an abort that purged records still in flight. This error
+    /// makes it abort again and continue in a new epoch.
     case repeatedSequence(
         producerID: ProducerID, producerEpoch: ProducerEpoch, expected: SequenceNumber,
         received: SequenceNumber)
@@ -30,8 +30,8 @@ public enum ProducerStateError: Error, Hashable, Sendable {
     /// `transactionFirstOffset`, is still open.
     case invalidTransactionState(producerID: ProducerID, transactionFirstOffset: Offset)
 
-    /// INVALID_TXN_STATE: a batch would open a transaction here that the transaction coordinator has not
-    /// confirmed, or whose confirmation has been overtaken by its end (KIP-890).
+    /// INVALID_TXN_STATE: a batch would open a transaction that the coordinator has not verified, or that has
+    /// ended since it was verified (KIP-890).
     case unverifiedTransaction(producerID: ProducerID, producerEpoch: ProducerEpoch)
 }
 
@@ -72,22 +72,22 @@ public enum AppendOrigin: Sendable, Hashable, CaseIterable {
     /// A group or transaction coordinator on this broker: only the epoch is checked, because the offset
     /// commits of a transaction carry the producer's ID and epoch but no sequence.
     case coordinator
-    /// A follower's fetch: what the leader took is taken.
+    /// A follower's fetch: not checked, because the leader has accepted the batch.
     case replication
-    /// The log itself, read again at open: what is there is taken.
+    /// Recovery: not checked, because the batch is already in the log.
     case recovery
 
     /// True when a batch may be refused; false when it has been accepted elsewhere already.
     var mayRefuse: Bool { self == .client || self == .coordinator }
 }
 
-/// What ends a transaction on a partition: the content of the control record that the coordinator writes.
+/// A transaction marker: the control record with which the coordinator commits or aborts a transaction.
 public struct TransactionMarker: Sendable, Hashable {
     /// How the transaction ended.
     public enum Kind: Sendable, Hashable, CaseIterable { case commit, abort }
 
     public let kind: Kind
-    /// Counts the leaders of the coordinator's partition; an older one is refused.
+    /// The leader epoch of the coordinator's partition. Markers with an older epoch are rejected.
     public let coordinatorEpoch: Int32
 
     public init(_ kind: Kind, coordinatorEpoch: Int32) {

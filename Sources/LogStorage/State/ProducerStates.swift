@@ -1,9 +1,8 @@
 public import Base
 public import RecordFormat
 
-/// What a partition remembers of its producers: enough to append each batch once and in order (KIP-98), to
-/// fence producers that have been replaced (KIP-98, KIP-360), and to know which transactions are open, from
-/// which follows the last stable offset.
+/// The producer state of a partition. Used to append each batch once and in order (KIP-98), to fence replaced
+/// producers (KIP-98, KIP-360), and to track open transactions for the last stable offset.
 ///
 /// A value owned by one partition log; it does no I/O. Every batch, control batches included, goes through it
 /// in the order of the log:
@@ -42,10 +41,9 @@ public import RecordFormat
 public struct ProducerStates: Sendable {
     /// Kafka's default of `producer.id.expiration.ms`: a day.
     public static let defaultExpirationMilliseconds: Int64 = 86_400_000
-    /// Producers held when `maximumCount` is not set. One takes 216 bytes, about 20 more to be found, and 46
-    /// in each snapshot, so this is 24 MB of memory and a snapshot of 4.6 MB at each roll; a partition that
-    /// more producers write to within a day is written to by clients that make a producer for each batch,
-    /// which repeat nothing.
+    /// The default limit on producers per partition. Each takes 216 bytes, about 20 in the lookup table and
+    /// 46 in a snapshot: in total 24 MB of memory and a 4.6 MB snapshot per roll. More producers per day come
+    /// from clients that create one per batch, which need no duplicate detection.
     public static let defaultMaximumCount = 100_000
 
     /// How long after its last batch a producer is forgotten.
@@ -55,16 +53,15 @@ public struct ProducerStates: Sendable {
     private var unreplicated = UnreplicatedTransactions()
     private var verifications = TransactionVerifications()
 
-    /// The offset after the last batch that is accounted for here: what a snapshot's file name says.
+    /// The offset after the last batch applied to this state. A snapshot file is named after it.
     public private(set) var mapEndOffset: Offset = .zero
 
     /// - Parameters:
     ///   - expirationMilliseconds: how long after its last batch a producer is forgotten.
-    ///   - maximumCount: how many producers are held, at least 1. When one more comes, those that have been
-    ///     silent for the longest are forgotten early. Producers with an open transaction are held beyond it:
-    ///     without them the last stable offset would be wrong; their number is bounded by the transaction
-    ///     time-out.
-    ///   - logger: told when producers are forgotten early.
+    ///   - maximumCount: the most producers to keep, at least 1. Beyond it, those idle for longest are
+    ///     evicted. Producers with an open transaction are never evicted, or the last stable offset would be
+    ///     wrong; the transaction time-out bounds their number.
+    ///   - logger: receives a warning when producers are evicted.
     public init(
         expirationMilliseconds: Int64 = ProducerStates.defaultExpirationMilliseconds,
         maximumCount: Int = ProducerStates.defaultMaximumCount, logger: Logger = .silent
@@ -73,13 +70,13 @@ public struct ProducerStates: Sendable {
         producers = ProducerTable(maximumCount: maximumCount, logger: logger)
     }
 
-    // MARK: What is held
+    // MARK: Queries
 
     /// Number of producers held.
     public var count: Int { producers.entries.count }
     /// All producers, in no order. For DescribeProducers, snapshots and dumps.
     public var entries: [ProducerEntry] { producers.entries }
-    /// What is held of one producer.
+    /// The state of one producer; nil if it is unknown.
     public func entry(of producerID: ProducerID) -> ProducerEntry? {
         producers.slot(of: producerID).map { producers.entries[$0] }
     }
@@ -95,12 +92,12 @@ public struct ProducerStates: Sendable {
 
     // MARK: Verification
 
-    /// Asks for the verification with which the first batch of a transaction is to be appended (KIP-890). The
-    /// caller then asks the transaction coordinator, and appends when that has confirmed the transaction. A
-    /// marker that is written meanwhile makes the verification void, unless it ends an earlier transaction.
+    /// Creates the verification that the first batch of a transaction needs (KIP-890). The caller then asks
+    /// the transaction coordinator, and appends once it has confirmed the transaction. A marker written
+    /// meanwhile invalidates the verification, unless it ends an earlier transaction.
     ///
     /// - Parameters:
-    ///   - sequence: of the batch that is to be appended.
+    ///   - sequence: the base sequence of the batch to append.
     ///   - supportsEpochBump: whether the client speaks transaction version 2.
     /// - Returns: nil when the transaction is open here and needs no verification.
     public mutating func beginVerification(
@@ -115,8 +112,8 @@ public struct ProducerStates: Sendable {
             supportsEpochBump: supportsEpochBump, now: now)
     }
 
-    /// The sequence for which later batches wait. A batch that is in the log already and comes once more,
-    /// late, holds up none of those that follow it.
+    /// The sequence number that must be appended first during a verification. For a late retry of a batch
+    /// already in the log it is the next expected number, so that the retry does not block later batches.
     private func awaited(
         _ sequence: SequenceNumber, _ producerID: ProducerID, _ producerEpoch: ProducerEpoch
     ) -> SequenceNumber {
@@ -129,15 +126,14 @@ public struct ProducerStates: Sendable {
 
     /// Checks a data batch; call before offsets are assigned to it. Control batches pass: see `checkMarker`.
     ///
-    /// Changes nothing but what makes the `update` that follows fast; mutating, it is also spared a copy of
-    /// the state.
+    /// Only mutates a lookup cache that speeds up the following `update`. Being `mutating` also avoids a copy
+    /// of the state.
     ///
     /// - Parameters:
     ///   - verification: whether the coordinator must have confirmed the transaction that the batch opens
     ///     (KIP-890).
-    ///   - logStartOffset: a replica that has read the log from there knows nothing of earlier batches.
-    /// - Returns: nil when the batch is to be appended. Otherwise it was appended before, and this is what to
-    ///   answer.
+    ///   - logStartOffset: if above 0, a producer's earlier batches may be unknown to this replica.
+    /// - Returns: nil if the batch should be appended; for a duplicate, the original batch to respond with.
     public mutating func check(
         _ header: RecordBatchHeader, origin: AppendOrigin,
         verification: TransactionVerification.Requirement = .none, logStartOffset: Offset = .zero
@@ -186,7 +182,7 @@ public struct ProducerStates: Sendable {
     private func checkSequence(
         _ header: RecordBatchHeader, current: ProducerEpoch, last: SequenceNumber, isInTransaction: Bool
     ) throws(ProducerStateError) {
-        // A producer without an epoch has said nothing yet that a sequence could follow.
+        // A producer without an epoch has no previous sequence number to check against.
         guard current != .none else { return }
         let expected = header.producerEpoch == current ? last.next : SequenceNumber(0)
         if header.baseSequence != expected {
@@ -203,7 +199,7 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// A transaction is opened with the verification that is under way and no other.
+    /// Throws unless a batch that opens a transaction carries the producer's pending verification.
     private func checkVerification(
         _ header: RecordBatchHeader, _ requirement: TransactionVerification.Requirement
     ) throws(ProducerStateError) {
@@ -216,9 +212,8 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// While the coordinator is asked, batches of the producer may overtake each other: the lowest comes
-    /// first. A client that counts its epoch up for each transaction begins at 0 where nothing is retained of
-    /// it.
+    /// Checks the sequence during a verification, when a producer's batches may be reordered: the lowest must
+    /// be appended first. With transaction version 2, a producer without retained batches must begin at 0.
     private func checkVerifiedSequence(_ header: RecordBatchHeader, isKnown: Bool) throws(ProducerStateError)
     {
         guard !verifications.isEmpty, let entry = verifications.entry(of: header.producerID) else { return }
@@ -231,8 +226,8 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// Accounts for a batch that is in the log: call for every batch but markers, once its base offset is
-    /// assigned.
+    /// Applies an appended batch to the producer state. Call for every batch except markers, after its base
+    /// offset is assigned.
     public mutating func update(_ header: RecordBatchHeader) {
         mapEndOffset = header.nextOffset
         guard header.hasProducerID, !header.attributes.isControl else { return }
@@ -255,9 +250,9 @@ public struct ProducerStates: Sendable {
 
     /// Checks the control batch that ends a transaction; call before an offset is assigned to it.
     ///
-    /// - Parameter transactionVersion: 2 when the coordinator counts up the producer's epoch for each
-    ///   transaction (KIP-890): then a marker in the current epoch is late, but one that repeats the last is
-    ///   let through. 0 or 1 otherwise, and where it is not known.
+    /// - Parameter transactionVersion: 2 if the coordinator bumps the producer epoch for each transaction
+    ///   (KIP-890). A marker in the current epoch is then rejected as late, unless no transaction is open (a
+    ///   retry). Otherwise, or if unknown, 0 or 1.
     public func checkMarker(
         _ header: RecordBatchHeader, marker: TransactionMarker, origin: AppendOrigin = .coordinator,
         transactionVersion: Int16 = 0
@@ -280,7 +275,7 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// Accounts for a marker that is in the log.
+    /// Applies an appended transaction marker to the producer state.
     ///
     /// - Returns: the transaction that it ends, which stays undecided until `transactionIndexed` is called
     ///   with it; nil when none was open, as for a repeated marker.
@@ -302,15 +297,14 @@ public struct ProducerStates: Sendable {
             isAborted: isAbort)
     }
 
-    /// The last stable offset as it will be once the high watermark has passed the marker: what the
-    /// transaction index says of it. Call after `complete` and before `transactionIndexed`.
+    /// The last stable offset once the high watermark has passed the marker, as stored in the transaction
+    /// index. Call after `complete` and before `transactionIndexed`.
     public func lastStableOffset(afterCompleting completed: CompletedTransaction) -> Offset {
         ongoing.first(notOf: completed.producerID)?.firstOffset ?? completed.lastOffset + 1
     }
 
-    /// The transaction is in the transaction index where it has to be (aborted ones do): it is decided now,
-    /// and unstable only until the high watermark passes its marker. Call once for each that `complete`
-    /// returned.
+    /// Marks a transaction as decided, after it was added to the transaction index if aborted. It stays
+    /// unstable until the high watermark passes its marker. Call once for each result of `complete`.
     public mutating func transactionIndexed(_ completed: CompletedTransaction) {
         let wasOngoing = ongoing.decide(producerID: completed.producerID, firstOffset: completed.firstOffset)
         invariant(wasOngoing, "\(completed) was not open")
@@ -336,16 +330,15 @@ public struct ProducerStates: Sendable {
         unreplicated.remove(endedBefore: highWatermark)
     }
 
-    /// Timestamp of the last batch in the oldest open transaction: long past, it shows a transaction left
-    /// hanging.
+    /// The timestamp of the last batch in the oldest open transaction. An old value indicates a hanging
+    /// transaction.
     public var oldestTransactionLastTimestamp: Timestamp? {
         ongoing.first.flatMap { entry(of: $0.producerID)?.lastTimestamp }
     }
 
     // MARK: Forgetting and loading
 
-    /// Forgets producers that have been silent for longer than the expiration, but for those with an open
-    /// transaction.
+    /// Removes producers idle for longer than `expirationMilliseconds`, unless they have an open transaction.
     public mutating func removeExpired(now: Timestamp) {
         verifications.removeExpired(now: now, after: expirationMilliseconds)
         producers.removeExpired(now: now, after: expirationMilliseconds)
@@ -358,7 +351,7 @@ public struct ProducerStates: Sendable {
         mapEndOffset = max(mapEndOffset, logStartOffset)
     }
 
-    /// Forgets everything. The next batch is expected at `endOffset`.
+    /// Clears all producer and transaction state. The next batch is expected at `endOffset`.
     public mutating func removeAll(endOffset: Offset = .zero) {
         producers.removeAll()
         ongoing.removeAll()
@@ -367,8 +360,8 @@ public struct ProducerStates: Sendable {
         mapEndOffset = endOffset
     }
 
-    /// Replaces everything by what a snapshot at `endOffset` holds, without the producers that have expired
-    /// since. The batches from `endOffset` on are to be accounted for next.
+    /// Replaces the state with the entries of a snapshot at `endOffset`, skipping expired producers. The
+    /// caller then replays the batches from `endOffset` on.
     public mutating func load(_ entries: [ProducerEntry], endOffset: Offset, now: Timestamp) {
         removeAll(endOffset: endOffset)
         for entry in entries where !entry.isExpired(now: now, after: expirationMilliseconds) {

@@ -1,24 +1,23 @@
 internal import Base
 internal import RecordFormat
 
-/// The producers that a partition remembers, found by their ID: entries side by side, so that appending needs
-/// no memory for a producer that is there.
+/// The producer entries of a partition, by producer ID. Stored in one array, so that an append by a known
+/// producer allocates nothing.
 struct ProducerTable: Sendable {
-    /// A full table forgets one producer in this many at once, so that the search for the oldest is paid for
-    /// by many new ones.
+    /// A full table evicts one in this many producers at once, to amortise the search for the oldest.
     private static let evictionDivisor = 16
 
     private let maximumCount: Int
     private let logger: Logger
 
-    /// In no order, without gaps. An entry may be changed where it is, but for its producer.
+    /// The entries, unordered and without gaps. They may be changed in place, except for their producer ID.
     var entries: [ProducerEntry] = []
     private var slots: [ProducerID: Int32] = [:]
-    /// The producer found last and its slot: an update follows each check, and most batches come from the
-    /// producer of the one before. No producer where the slot may have changed since.
+    /// A cache of the last lookup, because an update follows each check and consecutive batches mostly share
+    /// a producer. Reset to `.none` when slots may have changed.
     private var recentProducerID: ProducerID = .none
     private var recentSlot = 0
-    /// Size of the table at which the next search for producers to forget is made.
+    /// The table size at which the next eviction runs.
     private var evictionCount: Int
 
     init(maximumCount: Int, logger: Logger) {
@@ -28,11 +27,10 @@ struct ProducerTable: Sendable {
         evictionCount = maximumCount
     }
 
-    /// Place of a producer in `entries`, until the next that is added or removed; nil for one that is not
-    /// known.
+    /// The index of a producer in `entries`, valid until one is added or removed; nil if it is unknown.
     func slot(of producerID: ProducerID) -> Int? { slots[producerID].map { Int($0) } }
 
-    /// The same, faster when it is the producer that was found last.
+    /// The index of a producer in `entries`, like `slot(of:)`, but caches the last lookup.
     mutating func find(_ producerID: ProducerID) -> Int? {
         if recentProducerID == producerID && producerID != .none { return recentSlot }
         guard let slot = slots[producerID] else { return nil }
@@ -41,7 +39,7 @@ struct ProducerTable: Sendable {
         return recentSlot
     }
 
-    /// Place of a producer in `entries`, where one that is not known gets an empty entry.
+    /// The index of a producer in `entries`. Adds an empty entry for an unknown producer.
     mutating func findOrAdd(_ producerID: ProducerID) -> Int {
         if let index = find(producerID) { return index }
         if entries.count >= evictionCount { evict() }
@@ -68,8 +66,8 @@ struct ProducerTable: Sendable {
         slots.removeAll()
     }
 
-    /// Makes room in a full table: forgets the producers that have been silent for the longest, by the same
-    /// timestamps as expiry, until a sixteenth of the table is free.
+    /// Evicts the producers that have been idle for longest, by the same timestamps as expiry, until a
+    /// sixteenth of the table is free.
     private mutating func evict() {
         let margin = max(1, maximumCount / Self.evictionDivisor)
         var idle = entries.filter { $0.currentTransactionFirstOffset == nil }
@@ -78,7 +76,7 @@ struct ProducerTable: Sendable {
         for entry in evicted {
             if let index = slot(of: entry.producerID) { remove(at: index) }
         }
-        // Where open transactions hold the table above its size, the search is not repeated for each new
+        // If open transactions keep the table above its limit, do not repeat the search for each new
         // producer.
         evictionCount = max(maximumCount, entries.count + margin)
         logger.log(

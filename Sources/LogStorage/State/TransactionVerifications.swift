@@ -2,9 +2,9 @@ internal import Base
 internal import RecordFormat
 internal import Synchronization
 
-/// Stands for one question to the transaction coordinator, whether a producer's transaction includes this
-/// partition (KIP-890). The first batch of the transaction is appended with it. No two are equal in a
-/// process, so that an answer that comes after the transaction has been aborted opens no other one.
+/// A token for one request to the coordinator to verify that a producer's transaction includes this partition
+/// (KIP-890). The transaction's first batch is appended with it. Tokens are unique in the process, so a
+/// response that arrives after an abort cannot open another transaction.
 public struct TransactionVerification: Hashable, Sendable {
     private static let count = Atomic<UInt64>(0)
 
@@ -14,35 +14,38 @@ public struct TransactionVerification: Hashable, Sendable {
 
     /// Whether a batch that opens a transaction has to be verified.
     public enum Requirement: Hashable, Sendable {
-        /// No: `transaction.partition.verification.enable` is off, or the origin has been verified otherwise.
+        /// Not required: `transaction.partition.verification.enable` is off, or the batch was verified
+        /// otherwise.
         case none
-        /// Yes, by this; nil where the batch came without, because a transaction was open when it was asked.
+        /// Required, with this token. The token is nil if a transaction was still open when the batch
+        /// arrived.
         case verified(by: TransactionVerification?)
     }
 }
 
-/// The questions to the transaction coordinator that are under way for one partition, at most one a producer.
+/// The pending transaction verifications of one partition, at most one per producer.
 struct TransactionVerifications: Sendable {
     struct Entry: Sendable {
         let verification: TransactionVerification
         let began: Timestamp
-        /// Whether the client counts its epoch up for each transaction (transaction version 2), so that
-        /// without any state here its sequence begins at 0.
+        /// Whether the client bumps its epoch for each transaction (transaction version 2). Its sequence must
+        /// then begin at 0 if the partition has no state for it.
         let supportsEpochBump: Bool
         var producerEpoch: ProducerEpoch
-        /// Of the batches in `producerEpoch` that wait for the answer, or came while it was waited for.
+        /// The lowest base sequence among the batches in `producerEpoch` that arrived during the
+        /// verification.
         var lowestSequence: SequenceNumber
     }
 
-    /// Questions held. Each belongs to a produce request that waits; more than this on one partition are
-    /// forged, and the oldest give way, whose requests are refused then.
+    /// The most pending verifications per partition. Each belongs to a waiting produce request, so more
+    /// indicate abuse: the oldest are then dropped and their requests rejected.
     static let maximumCount = 10_000
 
     private var entries: [ProducerID: Entry] = [:]
 
     var isEmpty: Bool { entries.isEmpty }
 
-    /// Nil when none is under way.
+    /// The producer's pending verification; nil if there is none.
     func entry(of producerID: ProducerID) -> Entry? { entries[producerID] }
 
     mutating func begin(
@@ -74,8 +77,9 @@ struct TransactionVerifications: Sendable {
         if !entries.isEmpty { entries[producerID] = nil }
     }
 
-    /// A marker was written. In transaction version 2 it has the epoch after that of its transaction: one in
-    /// the epoch that is asked about ends the transaction before, whose producer has gone on already.
+    /// Ends a producer's verification because a marker was written. In transaction version 2 a marker has the
+    /// epoch after its transaction's, so one up to the verified epoch ends an earlier transaction and is
+    /// ignored.
     mutating func end(_ producerID: ProducerID, byMarkerOf epoch: ProducerEpoch) {
         guard let entry = entries[producerID] else { return }
         if entry.supportsEpochBump && epoch <= entry.producerEpoch { return }
