@@ -1,39 +1,40 @@
 internal import Base
 
-/// How much longer than configured a node waits for others.
+/// Lengthens a node's Raft time-outs when elections keep repeating.
 ///
-/// Epochs that follow each other quickly and bring nothing but their leaders are no sign of leaders that
-/// fail, but of machines, disks or a network that are slower than the time-outs, and each election adds to
-/// their load. From the third such epoch in a row on the time-outs double with each, until one lasts.
+/// A series of short epochs without proposed records suggests that machines, disks or the network are slower
+/// than the time-outs, not that leaders fail, and each election adds load. From the third such epoch in a
+/// row, each one doubles the time-outs, until an epoch lasts.
 struct ElectionBackoff: Hashable, Sendable {
-    /// Epochs in a row that were short and idle.
+    /// The number of consecutive epochs that were short and had no proposed records.
     private var shortCount = 0
-    /// Nil before the first that this process has seen.
+    /// When the current epoch began; nil until this process has seen an epoch change.
     private var epochBegan: Duration?
-    /// The log's end at the epoch's beginning.
+    /// The log end offset when the current epoch began.
     private var endOffset: RaftOffset = 0
 
-    /// What a leader appends of its own accord: that it leads, and at first the voters and their version.
+    /// The most control records that a new leader appends: the leader change, and in the first epoch also
+    /// kraft.version and the voter set. An epoch with no more records than this counts as idle.
     private static let recordsOfLeaders: Int64 = 3
-    /// An epoch lasts when it is as long as so many fetch time-outs.
+    /// An epoch counts as short if it ends within this many fetch time-outs.
     private static let lastingTimeouts = 10
-    /// After so many of them a node tries what is configured again: things may have become better.
+    /// Once an epoch has lasted this many fetch time-outs, the node returns to the configured time-outs.
     private static let forgettingTimeouts = 200
 
     private var multiple: Int { min(1 << max(shortCount - 2, 0), RaftConfiguration.highestPatience) }
 
-    /// An epoch has begun.
+    /// Records the start of a new epoch, and counts the previous one if it was short and idle.
     mutating func noteEpoch(now: Duration, endOffset: RaftOffset, fetchTimeout: Duration) {
         let lasting = fetchTimeout * Self.lastingTimeouts * multiple
         let isShort = epochBegan.map { now < $0 + lasting } ?? false
         let isIdle = endOffset <= self.endOffset + Self.recordsOfLeaders
-        // More would double nothing any more.
+        // The count is capped: at 10 the time-outs have already reached their maximum.
         shortCount = isShort && isIdle ? min(shortCount + 1, 10) : 0
         epochBegan = now
         self.endOffset = endOffset
     }
 
-    /// By what time-outs are multiplied.
+    /// The factor by which the configured time-outs are currently multiplied.
     func factor(now: Duration, fetchTimeout: Duration) -> Int {
         guard let epochBegan, now < epochBegan + fetchTimeout * Self.forgettingTimeouts else { return 1 }
         return multiple

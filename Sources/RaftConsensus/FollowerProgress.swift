@@ -1,34 +1,35 @@
-/// A fetch that waits at the leader for something to answer.
+/// A Fetch request that the leader holds until there are new records, the high watermark advances or the
+/// deadline passes.
 struct ParkedFetch: Hashable, Sendable {
     let request: RequestNumber
     let offset: RaftOffset
-    /// What the replica knows to be committed.
+    /// The high watermark that the fetching replica reported.
     let highWatermark: RaftOffset
     let deadline: Duration
 }
 
-/// What a leader knows of another replica, a voter or an observer.
+/// The replication progress of a voter or observer, as the leader tracks it.
 struct FollowerProgress: Hashable, Sendable {
-    /// All before it is synced by the replica and the same as the leader's. Nil before its first fetch that
-    /// agreed. It does not go down: what a replica has synced of this leader's log it keeps, and a fetch that
-    /// comes late says only what was true before.
+    /// The offset up to which the replica's log is synced and matches the leader's; nil before its first
+    /// fetch that did not diverge. Never decreases: a replica keeps the records that it has synced from this
+    /// leader, so a lower offset can only come from a delayed request.
     private(set) var endOffset: RaftOffset?
-    /// When it last fetched in this epoch.
+    /// When the replica last fetched in this epoch.
     private(set) var lastFetch: Duration?
-    /// When it last had all that the leader had.
+    /// When the replica was last caught up with the leader's log end offset.
     private(set) var lastCaughtUp: Duration?
     private var leaderEndAtLastFetch: RaftOffset?
     var parked: ParkedFetch?
 
-    /// It asked for something, whatever it was.
+    /// Records a request that shows that the replica is alive, but not how far its log matches.
     mutating func heard(at now: Duration) { lastFetch = now }
 
-    /// It fetched from `offset`, up to which its log agrees.
+    /// Records a fetch from `offset`, up to which the replica's log matches the leader's.
     mutating func fetched(from offset: RaftOffset, leaderEnd: RaftOffset, at now: Duration) {
         if offset >= leaderEnd {
             lastCaughtUp = now
         } else if let before = leaderEndAtLastFetch, let lastFetch, offset >= before {
-            // It had at `lastFetch` what the leader had then.
+            // The replica has reached the leader's log end as of `lastFetch`, so it is caught up to then.
             lastCaughtUp = max(lastCaughtUp ?? lastFetch, lastFetch)
         }
         leaderEndAtLastFetch = leaderEnd
@@ -37,19 +38,19 @@ struct FollowerProgress: Hashable, Sendable {
     }
 }
 
-/// A leader's own state.
+/// The state that a node keeps only while it is the leader.
 struct Leadership: Hashable, Sendable {
-    /// The offset of the record that began the epoch.
+    /// The offset of the leader change record that began the epoch.
     let epochStart: RaftOffset
     let since: Duration
     var progress: [ReplicaKey: FollowerProgress] = [:]
-    /// When voters that do not fetch are told next who leads.
+    /// When the leader next sends BeginQuorumEpoch to voters that have not fetched recently.
     var nextAnnouncement: Duration
 
-    /// What is known of a voter; its disk counts where the quorum knows it.
+    /// The progress of a voter, looked up by node ID and, if the voter set has one, by directory ID.
     func progress(of voter: Voter) -> FollowerProgress? {
         if voter.key.directoryID != nil { return progress[voter.key] }
-        // Where disks are not known, the node's latest is taken.
+        // Without a directory ID, use the node's replica that fetched most recently.
         return progress.filter { $0.key.id == voter.key.id }.values
             .max { ($0.lastFetch ?? .zero) < ($1.lastFetch ?? .zero) }
     }

@@ -1,43 +1,43 @@
 internal import Base
 
-/// The voters at some place of the log, and what a majority of them is.
+/// A set of voters, as of some offset in the log, with the calculations of majorities.
 public struct Quorum: Hashable, Sendable, CustomStringConvertible {
-    /// In the order of their IDs, each of which stands here once.
+    /// The voters, sorted by node ID. Each ID occurs once.
     public let voters: [Voter]
 
-    /// - Parameter voters: with IDs that differ; of two with one ID the first is taken.
+    /// - Parameter voters: should have distinct node IDs; of duplicates, the first is kept.
     public init(_ voters: [Voter]) {
         var seen: Set<Int32> = []
         self.voters = voters.filter { seen.insert($0.key.id).inserted }.sorted { $0.key.id < $1.key.id }
     }
 
-    /// The least number of voters that any two majorities have one in common of.
+    /// The number of voters that form a majority. Any two majorities have a voter in common.
     public var majorityCount: Int { voters.count / 2 + 1 }
 
-    /// The voter with a node ID, whatever its disk.
+    /// The voter with this node ID, regardless of its directory ID.
     public func voter(_ id: Int32) -> Voter? { voters.first { $0.key.id == id } }
 
     /// Whether a replica is one of the voters.
     public func contains(_ replica: ReplicaKey) -> Bool { voters.contains { $0.matches(replica) } }
 
-    /// Whether enough voters are among `ids` to decide. No voters never decide.
+    /// Whether `ids` contains a majority of the voters. Always false for an empty voter set.
     public func isMajority(_ ids: Set<Int32>) -> Bool {
         !voters.isEmpty && voters.count { ids.contains($0.key.id) } >= majorityCount
     }
 
-    /// Whether so many voters are among `ids` that the others are no majority.
+    /// Whether the voters outside `ids` are too few for a majority, so that refusals by `ids` decide a vote.
     public func isBlocked(by ids: Set<Int32>) -> Bool {
         voters.count - voters.count { ids.contains($0.key.id) } < majorityCount
     }
 
     /// The highest value that a majority of voters has reached; nil without voters.
-    /// - Parameter value: what a voter has reached.
+    /// - Parameter value: returns a voter's own value, such as its log end offset.
     public func majorityValue<Value: Comparable>(_ value: (Voter) -> Value) -> Value? {
         if voters.isEmpty { return nil }
         return voters.map(value).sorted(by: >)[majorityCount - 1]
     }
 
-    /// The voters after a change of one of them.
+    /// Returns the voter set with voter `id` added or replaced, or removed if `voter` is nil.
     func replacing(_ id: Int32, with voter: Voter?) -> Quorum {
         Quorum(voters.filter { $0.key.id != id } + (voter.map { [$0] } ?? []))
     }

@@ -1,11 +1,12 @@
 internal import Base
 
-/// What a leader knows of a replica (DescribeQuorum).
+/// A replica's replication progress, as the leader reports it in DescribeQuorum.
 public struct ReplicaStatus: Hashable, Sendable {
     public var key: ReplicaKey
-    /// Up to where it has the log, synced; nil before it has fetched in this epoch.
+    /// The end of the replica's synced log; nil until it has fetched in this epoch.
     public var logEndOffset: RaftOffset?
-    /// When it last fetched, and when it last had all that the leader had; nil: not in this epoch.
+    /// When the replica last fetched; nil if not in this epoch. Likewise `lastCaughtUp`: when it last had all
+    /// of the leader's records.
     public var lastFetch: Duration?
     public var lastCaughtUp: Duration?
 }
@@ -16,12 +17,12 @@ public struct QuorumDescription: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var highWatermark: RaftOffset
     public var voters: [ReplicaStatus]
-    /// In the order of their IDs.
+    /// The replicas that fetch but do not vote, sorted by node ID.
     public var observers: [ReplicaStatus]
 }
 
 extension RaftNode {
-    /// What the quorum looks like at `now`; nil on a node that does not lead.
+    /// Returns the state of the quorum at `now`; nil if this node is not the leader.
     public func describeQuorum(now: Duration) -> QuorumDescription? {
         guard let leadership else { return nil }
         let quorum = log.voters.quorum

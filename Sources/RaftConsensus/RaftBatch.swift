@@ -1,23 +1,23 @@
-/// What a batch of the log holds.
+/// The content of a batch in the Raft log.
 public enum RaftPayload: Hashable, Sendable {
-    /// As they were proposed or fetched; Raft does not look inside.
+    /// Encoded records, exactly as proposed or fetched. Raft does not parse them.
     case records([UInt8])
-    /// The start of a leader's epoch, for the shell to encode: a record, and where the batch has voters two
-    /// more, kraft.version and these.
+    /// The leader change record that starts an epoch, which the driver encodes. If the batch has `voters`,
+    /// two more records follow: kraft.version and the voter set.
     case leaderChange(leaderID: Int32, grantingVoters: [Int32])
-    /// Voters, for the shell to encode: those of the batch.
+    /// A record with the voter set in `RaftBatch.voters`, which the driver encodes.
     case voters
-    /// As `voters`, after a record that says that disks are known from now on (kraft.version).
+    /// Two records: kraft.version 1, from which on voters have directory IDs, then the voter set.
     case firstVoters
 }
 
 /// Records of one epoch that are appended and replicated together.
 public struct RaftBatch: Hashable, Sendable {
     public var baseOffset: RaftOffset
-    /// Offsets that it takes, at least 1.
+    /// The number of offsets that the batch occupies, at least 1.
     public var recordCount: Int64
     public var epoch: RaftEpoch
-    /// The voters that a record of it names.
+    /// The new voter set, if the batch contains a voters record.
     public var voters: Quorum?
     public var payload: RaftPayload
 
@@ -32,6 +32,6 @@ public struct RaftBatch: Hashable, Sendable {
         self.payload = payload
     }
 
-    /// The offset after its last record.
+    /// The offset after the batch's last record.
     public var endOffset: RaftOffset { baseOffset + recordCount }
 }

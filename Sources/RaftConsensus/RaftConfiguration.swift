@@ -1,25 +1,25 @@
 /// Time-outs and limits of a quorum's member. All members should have the same.
 public struct RaftConfiguration: Hashable, Sendable {
-    /// A follower that has not heard from its leader for so long, and up to a quarter longer, asks for votes.
-    /// A leader from which no majority has fetched for one and a half times as long steps down.
+    /// A follower without a response from its leader for this time, plus up to 25 % at random, starts an
+    /// election. A leader resigns if no majority has fetched for 1.5 times this time.
     public var fetchTimeout: Duration
-    /// How long to wait for votes, at least; at most twice as long, drawn anew each time.
+    /// The minimum time to wait for votes. Each wait is chosen at random between this time and twice as much.
     public var electionTimeout: Duration
-    /// The most that a candidate that has been refused waits before it tries again.
+    /// The longest time that a candidate waits after losing an election before it tries again.
     public var electionBackoff: Duration
-    /// An answer that has not come by then is given up.
+    /// The time after which a request without a response is abandoned.
     public var requestTimeout: Duration
-    /// The pause after an answer that was of no use.
+    /// The pause before the next fetch after an error or an unusable response.
     public var retryBackoff: Duration
-    /// How long a leader may hold a fetch that it has nothing for. Well below `fetchTimeout`.
+    /// How long the leader may hold a fetch while it has nothing new. Must be well below `fetchTimeout`.
     public var fetchMaximumWait: Duration
-    /// A replica may become a voter when it was at the log's end so recently.
+    /// A replica can be added as a voter only if it was caught up with the leader within this time.
     public var caughtUpWithin: Duration
-    /// The leader takes no further records while so many are not committed.
+    /// The leader refuses proposals while at least this many records are uncommitted.
     public var maximumUncommittedRecords: Int64
-    /// Replicas that a leader keeps in mind beside the voters.
+    /// The maximum number of observers whose progress the leader tracks.
     public var maximumObservers: Int
-    /// An observer that has not fetched for so long is forgotten.
+    /// The leader stops tracking an observer that has not fetched for this time.
     public var observerTimeout: Duration
     /// Nodes to ask for the leader while no voters are known.
     public var bootstrapNodes: [Int32]
@@ -45,13 +45,13 @@ public struct RaftConfiguration: Hashable, Sendable {
         self.bootstrapNodes = bootstrapNodes
     }
 
-    /// Where epochs end as soon as they have begun, time-outs grow, up to so many times what is configured.
+    /// The largest factor by which time-outs grow when elections keep repeating (see `ElectionBackoff`).
     public static let highestPatience = 8
 
-    /// After the leader's process has ended, each voter waits so much longer than the one before it until it
-    /// asks for votes: long enough for a pre-vote to arrive.
+    /// The delay between one voter's pre-vote and the next voter's after the leader's process has ended. Long
+    /// enough for a pre-vote request to arrive, so that votes are not split.
     var turnAfterLoss: Duration { electionBackoff / 5 }
 
-    /// After so long without fetches of a majority a leader steps down.
+    /// A leader resigns if no majority of the voters has fetched for this time.
     var checkQuorumTimeout: Duration { fetchTimeout + fetchTimeout / 2 }
 }

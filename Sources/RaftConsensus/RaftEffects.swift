@@ -1,27 +1,29 @@
-// What a node wants done, in order. The contract of the shell around a node, in the order of its loop:
+// The effects of a `RaftNode`, and the contract of its driver: the code that does the node's input and
+// output. The driver's loop is:
 //
-//   1. hand in one thing: a message, a completion, a proposal, or the time
-//   2. `takeEffects` until it is empty, and carry each out before the next; `send` reads from the log what it
-//      names
-//   3. a promise: write it so that it survives a loss of power whole or not at all, then report `.persisted`.
-//      Until then the node hands out nothing that comes after it, whatever happens meanwhile
-//   4. changes of the log are queued in their order. When one and all before it are on stable storage, report
-//      `.logSynced` with its ticket. Cutting off and appending may not change places in a crash
-//   5. at `nextDeadline`, or before, call `tick`
-//   6. optionally, report requests whose connection was lost or refused (`requestFailed`): a new leader is
-//      elected sooner then
+//   1. Pass in one input: a message, a completion, a proposal or the time.
+//   2. Call `takeEffects` until it returns nothing, and carry out the effects in order. For `send`, read the
+//      records that the message refers to from the log.
+//   3. For `persist`, write the election state atomically and sync it, then report `.persisted`. Until then
+//      the node holds back all later effects, so a crash cannot lose a vote that was already sent.
+//   4. Queue log changes in order. When a change and all earlier ones are on stable storage, report
+//      `.logSynced` with its ticket. A crash must not reorder a truncation and an append.
+//   5. Call `tick` at `nextDeadline` or earlier.
+//   6. Optionally, report requests whose connection was lost or refused (`requestFailed`), so that a new
+//      leader is elected sooner.
 //
-// A shell that cannot carry out one of them stops, for good. Restarted, it makes a new node of what it finds.
+// A driver that cannot carry out an effect must stop. After a restart it creates a new node from the state on
+// disk.
 
 internal import Base
 
-/// What a voter has promised: all that it must not forget (KIP-595: `quorum-state`).
+/// A node's election state (epoch, leader and vote), which must survive a crash (KIP-595: `quorum-state`).
 public struct QuorumPromise: Hashable, Sendable {
     /// The highest epoch that the node has seen.
     public var epoch: RaftEpoch
     /// The leader of the epoch, once it is known.
     public var leaderID: Int32?
-    /// To whom the node gave its vote in the epoch.
+    /// The candidate that the node voted for in this epoch, if any.
     public var voted: ReplicaKey?
 
     public init(epoch: RaftEpoch = 0, leaderID: Int32? = nil, voted: ReplicaKey? = nil) {
@@ -31,49 +33,50 @@ public struct QuorumPromise: Hashable, Sendable {
     }
 }
 
-/// Names a promise that is being written.
+/// Identifies one write of the election state, so that its completion can be reported.
 public struct PersistToken: Hashable, Sendable {
     let number: UInt64
 }
 
-/// Something that a node wants done.
+/// An action that a `RaftNode` asks its driver to carry out.
 public enum RaftEffect: Hashable, Sendable {
-    /// Written and synced, then reported as `.persisted`.
+    /// Write and sync the election state, then report `.persisted`.
     case persist(QuorumPromise, PersistToken)
-    /// Appended, reported as `.logSynced` when it is synced.
+    /// Append the batches to the log, and report `.logSynced` when they are synced.
     case append([RaftBatch], LogTicket)
-    /// Cut off from there on, reported as `.logSynced` when that survives a crash.
+    /// Truncate the log to this offset, and report `.logSynced` when the truncation is durable.
     case truncate(to: RaftOffset, LogTicket)
-    /// The log is to begin anew, empty, after the snapshot, and the state to be loaded from it. Reported
-    /// likewise.
+    /// Replace the log with an empty one that starts at the snapshot's end, load the state from the snapshot,
+    /// and report `.logSynced`.
     case resetLog(to: SnapshotID, LogTicket)
-    /// May be deleted, at some time.
+    /// The records before this offset are covered by a snapshot, and may be deleted at any time.
     case deleteRecords(before: RaftOffset)
     case send(RaftMessage)
-    /// A part of a snapshot; position 0 begins it anew.
+    /// Write a chunk of a snapshot that is being downloaded. Position 0 starts the file again.
     case writeSnapshot(SnapshotID, position: Int64, bytes: [UInt8])
-    /// All parts are there: to be checked, synced, put in place, then reported as completed or failed.
+    /// The download is complete: verify, sync and install the snapshot file, then report `.snapshotCompleted`
+    /// or `.snapshotFailed`.
     case completeSnapshot(SnapshotID)
-    /// All before it is committed.
+    /// The high watermark has advanced: all records before this offset are committed.
     case advanceHighWatermark(to: RaftOffset)
-    /// For those who watch. Whoever leads no longer does not know what becomes of proposals under way.
+    /// Reports a change of role. After a loss of leadership, the outcome of pending proposals is unknown.
     case becameRole(RaftRole, epoch: RaftEpoch, leaderID: Int32?)
-    /// The node takes no further part. Its log and the leader's cannot both be right.
+    /// Stop the node for good: it has found a fault, such as a conflict between its log and the leader's.
     case halt(RaftFault)
 }
 
-/// What the shell has done.
+/// The driver's report to a `RaftNode` that an effect has finished.
 public enum RaftCompletion: Hashable, Sendable {
     case persisted(PersistToken)
     /// This change of the log and all before it are on stable storage.
     case logSynced(LogTicket)
-    /// The snapshot is whole and in place. `voters` are those that it names.
+    /// The downloaded snapshot is verified and installed. `voters` is the voter set that it contains.
     case snapshotCompleted(SnapshotID, voters: Quorum)
-    /// The snapshot that came was no good, or could not be written.
+    /// The downloaded snapshot was invalid, or could not be written.
     case snapshotFailed(SnapshotID)
 }
 
-/// A broken promise of another node, or of a disk.
+/// A violation of Raft's guarantees, caused by another node or by a disk. The node halts when it finds one.
 public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
     case twoLeaders(epoch: RaftEpoch, known: Int32, other: Int32)
     case truncationBelowHighWatermark(to: RaftOffset, highWatermark: RaftOffset)
@@ -94,26 +97,27 @@ public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Effects that wait to be taken. What comes after a promise stays here until the promise is kept.
+/// Effects that the driver has not taken yet. Effects after a write of the election state are held back until
+/// that write is durable.
 struct EffectQueue: Hashable, Sendable {
     private(set) var effects: [RaftEffect] = []
     private(set) var awaited: PersistToken?
     private var lastToken: UInt64 = 0
     private var keptToken: UInt64 = 0
 
-    /// Messages that come while so many effects wait are dropped, as the network may do: a disk that takes
-    /// its time must not fill the memory.
+    /// While this many effects are held back, incoming messages are dropped, which Raft tolerates. Otherwise
+    /// a slow disk could make the queue fill the memory.
     static let maximumHeldEffects = 1000
 
     var isFull: Bool { hasPromiseUnderWay && effects.count >= Self.maximumHeldEffects }
 
-    /// Whether a promise is not kept yet, so that what is added now has to wait.
+    /// Whether a write of the election state is still pending, so that new effects are held back.
     var hasPromiseUnderWay: Bool { lastToken != keptToken }
 
     mutating func add(_ effect: RaftEffect) { effects.append(effect) }
 
-    /// Adds a promise, in the place of an earlier one that nobody has taken yet: a node may always promise
-    /// more before it speaks, and one write is enough for both.
+    /// Queues a write of the election state. Replaces a queued write that the driver has not taken yet: the
+    /// newer state supersedes the older one, so one write is enough for both.
     mutating func persist(_ promise: QuorumPromise) {
         lastToken += 1
         let effect = RaftEffect.persist(promise, PersistToken(number: lastToken))
@@ -121,7 +125,8 @@ struct EffectQueue: Hashable, Sendable {
         if let waiting { effects[waiting] = effect } else { effects.append(effect) }
     }
 
-    /// What may be done now, up to a promise.
+    /// Removes and returns the effects up to and including the next write of the election state. Returns none
+    /// while such a write is in progress.
     mutating func take() -> [RaftEffect] {
         if awaited != nil { return [] }
         for (index, effect) in effects.enumerated() {
@@ -140,7 +145,7 @@ struct EffectQueue: Hashable, Sendable {
         keptToken = token.number
     }
 
-    /// For a test of what happens when nobody waits.
+    /// Releases held effects without waiting for the write. Only for tests that break this safety rule.
     mutating func stopWaiting() {
         awaited = nil
         keptToken = lastToken

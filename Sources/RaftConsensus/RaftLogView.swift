@@ -1,6 +1,6 @@
 internal import Base
 
-/// Counts the changes of the log, in the order in which they are to be made.
+/// The sequence number of a log change (append, truncation or reset), used to report that it is synced.
 public struct LogTicket: Hashable, Comparable, Sendable {
     public let number: UInt64
 
@@ -9,7 +9,7 @@ public struct LogTicket: Hashable, Comparable, Sendable {
     public static func < (left: LogTicket, right: LogTicket) -> Bool { left.number < right.number }
 }
 
-/// Voters, and the offset of the record that named them.
+/// A voter set, and the offset of the record that established it.
 public struct VotersAt: Hashable, Sendable {
     public var offset: RaftOffset
     public var quorum: Quorum
@@ -20,33 +20,35 @@ public struct VotersAt: Hashable, Sendable {
     }
 }
 
-/// How the place from which a follower wants to fetch lies to a log.
+/// The result of comparing a follower's fetch offset and last fetched epoch with the leader's log.
 public enum FetchPlace: Hashable, Sendable {
-    /// The logs agree up to there.
+    /// The logs match up to the fetch offset.
     case agrees
-    /// They agree at most up to the end of this epoch.
+    /// The logs diverge: they match at most up to this epoch and its end offset.
     case diverges(OffsetAndEpoch)
-    /// The records are only in a snapshot.
+    /// The follower needs records from before the log start offset, so it must fetch a snapshot.
     case belowStart
 }
 
-/// What Raft knows of the log: where it starts and ends, where its epochs start, who the voters are. The
-/// records themselves are the shell's. It tells the state after all changes that were asked for; which of
-/// them are on stable storage is a question of its own.
+/// Raft's summary of the log: start and end offsets, the start of each epoch, and the voter sets. The driver
+/// stores the records. The view includes all requested changes, synced or not; `syncedEndOffset` tells how
+/// much is on stable storage.
 public struct RaftLogView: Hashable, Sendable {
-    /// The first offset that the log has; all before it are in the snapshot.
+    /// The log start offset. Earlier records are covered by the snapshot.
     public private(set) var startOffset: RaftOffset
     /// The offset that the next record gets.
     public private(set) var endOffset: RaftOffset
-    /// All before it is on stable storage.
+    /// All records before this offset are on stable storage.
     public private(set) var syncedEndOffset: RaftOffset
     /// The latest snapshot.
     public private(set) var snapshot: SnapshotID?
-    /// Where epochs start, ascending. The first entry is the epoch of the record just before the log's start.
+    /// The start offset of each epoch, ascending. The first entry has the epoch of the record just before the
+    /// log start offset.
     private(set) var epochs: [OffsetAndEpoch]
-    /// All voters that the log names, ascending; the first were named before the log's start.
+    /// The voter sets by ascending offset. The first is the one in effect at the log start offset.
     private(set) var votersHistory: [VotersAt]
-    /// Changes that are not known to be synced, and where the log ended then, or was cut off since.
+    /// Log changes not yet reported as synced, each with the log end offset after it. A later truncation
+    /// lowers these offsets.
     private(set) var unsynced: [Unsynced] = []
     private var lastTicket = LogTicket(0)
 
@@ -55,12 +57,12 @@ public struct RaftLogView: Hashable, Sendable {
         var endOffset: RaftOffset
     }
 
-    /// A log as it was found: all of it must be on stable storage.
+    /// Creates the view of a log found at start-up. The whole log must be on stable storage.
     ///
     /// - Parameters:
-    ///   - start: where it starts, and the epoch of the record before; 0 and 0 for a log from the beginning.
-    ///   - epochStarts: the first offset of each epoch in it, ascending.
-    ///   - voters: of the snapshot at the start, or those configured, then those that the log's records name.
+    ///   - start: the log start offset and the epoch of the record before it; 0 and 0 for a complete log.
+    ///   - epochStarts: the first offset of each epoch in the log, ascending.
+    ///   - voters: the voter set of the snapshot or the configuration, followed by those in the log.
     public init(
         start: OffsetAndEpoch = OffsetAndEpoch(offset: 0, epoch: 0), epochStarts: [OffsetAndEpoch] = [],
         endOffset: RaftOffset = 0, snapshot: SnapshotID? = nil, voters: [VotersAt] = []
@@ -84,27 +86,28 @@ public struct RaftLogView: Hashable, Sendable {
         OffsetAndEpoch(offset: endOffset, epoch: epochs.last?.epoch ?? 0)
     }
 
-    /// Whether all that was asked for is on stable storage.
+    /// Whether all requested log changes are on stable storage.
     public var isSynced: Bool { unsynced.isEmpty }
 
-    /// The voters that count: those that were appended last, committed or not.
+    /// The current voter set: the one appended last, even if it is not committed yet.
     public var voters: VotersAt {
         guard let last = votersHistory.last else { invariantFailed("the log has no voters") }
         return last
     }
 
-    /// The voters that were named last before `offset`, or the first that are known.
+    /// The last voter set established before `offset`, or the oldest known one if there is none.
     public func voters(before offset: RaftOffset) -> Quorum {
         (votersHistory.last { $0.offset < offset } ?? votersHistory[0]).quorum
     }
 
-    /// The voters that count when all before `offset` is committed, and those that came after.
+    /// The last voter set established before `offset`, followed by all later voter sets.
     public func quorums(notBelow offset: RaftOffset) -> [Quorum] {
         let first = votersHistory.lastIndex { $0.offset < offset } ?? 0
         return votersHistory[first...].map(\.quorum)
     }
 
-    /// Where the last epoch up to `epoch` ends. Below all epochs that are known: the log's start.
+    /// The largest epoch not above `epoch`, with its end offset. If all known epochs are higher, returns the
+    /// log start offset and epoch 0.
     public func endOffset(of epoch: RaftEpoch) -> OffsetAndEpoch {
         guard let index = epochs.lastIndex(where: { $0.epoch <= epoch }) else {
             return OffsetAndEpoch(offset: startOffset, epoch: 0)
@@ -113,7 +116,7 @@ public struct RaftLogView: Hashable, Sendable {
         return OffsetAndEpoch(offset: end, epoch: epochs[index].epoch)
     }
 
-    /// Compares with a log that ends at `other`.
+    /// Checks whether a follower's log that ends at `other` matches this log, diverges or needs a snapshot.
     public func place(of other: OffsetAndEpoch) -> FetchPlace {
         if other.offset < startOffset || other.epoch < epochs[0].epoch { return .belowStart }
         let end = endOffset(of: other.epoch)
@@ -128,7 +131,7 @@ public struct RaftLogView: Hashable, Sendable {
         return lastTicket
     }
 
-    /// Takes batches at the end.
+    /// Records that batches are appended, with the epochs and voter sets that they start.
     mutating func append(_ batches: [RaftBatch]) -> LogTicket {
         for batch in batches {
             invariant(
@@ -145,8 +148,8 @@ public struct RaftLogView: Hashable, Sendable {
         return ticket()
     }
 
-    /// Cuts off all from `offset` on.
-    /// - Parameter keepingVoters: for a test of what happens then.
+    /// Truncates the view to `offset`, and drops the epochs and voter sets from there on.
+    /// - Parameter keepingVoters: keeps truncated voter sets; only for tests that break this safety rule.
     mutating func truncate(to offset: RaftOffset, keepingVoters: Bool = false) -> LogTicket {
         invariant(offset >= startOffset, "cannot cut the log at \(offset), before its start \(startOffset)")
         endOffset = min(endOffset, offset)
@@ -161,7 +164,7 @@ public struct RaftLogView: Hashable, Sendable {
         return ticket()
     }
 
-    /// Begins anew after a snapshot.
+    /// Resets the view to an empty log that starts at the end of the snapshot.
     mutating func reset(to id: SnapshotID, voters: Quorum) -> LogTicket {
         startOffset = id.offset
         endOffset = id.offset
@@ -173,14 +176,14 @@ public struct RaftLogView: Hashable, Sendable {
         return ticket()
     }
 
-    /// There is a snapshot of a part of the log. False when it is not newer than the one that is known.
+    /// Records a new snapshot. Returns false, and changes nothing, if it is not newer than the current one.
     mutating func noteSnapshot(_ id: SnapshotID) -> Bool {
         if let snapshot, id.offset <= snapshot.offset { return false }
         snapshot = id
         return true
     }
 
-    /// Forgets all before `offset`, which is not beyond the snapshot's end.
+    /// Advances the log start offset to `offset`, which must not exceed the snapshot's end offset.
     mutating func deleteRecords(before offset: RaftOffset) {
         while epochs.count > 1, epochs[1].offset < offset { epochs.removeFirst() }
         epochs[0].offset = max(epochs[0].offset, offset)
@@ -188,8 +191,8 @@ public struct RaftLogView: Hashable, Sendable {
         startOffset = offset
     }
 
-    /// All changes up to `ticket` are on stable storage.
-    /// - Parameter ignoringCuts: for a test of what happens then.
+    /// Marks all log changes up to `ticket` as synced, and advances `syncedEndOffset`.
+    /// - Parameter ignoringCuts: ignores truncations since then; only for tests that break this safety rule.
     mutating func synced(_ ticket: LogTicket, ignoringCuts: Bool = false) {
         while let first = unsynced.first, first.ticket <= ticket {
             syncedEndOffset = ignoringCuts ? endOffset : max(syncedEndOffset, first.endOffset)

@@ -1,41 +1,41 @@
-// Messages carry the facts of Kafka's requests, which whoever runs a node maps to the wire:
+// Raft messages have the fields of Kafka's requests. The node's driver converts them to the wire format:
 //
-//   message                          Kafka's request                    from               to
-//   vote                             Vote (KIP-595, 853, 996)           a candidate        every other voter
-//   beginQuorumEpoch                 BeginQuorumEpoch                   a new leader       those not fetching
-//   endQuorumEpoch                   EndQuorumEpoch                     a leader that goes every other voter
-//   fetch                            Fetch of __cluster_metadata-0      any replica        the leader
-//   fetchSnapshot                    FetchSnapshot (KIP-630)            a replica far behind the leader
+//   message            Kafka's request                from                   to
+//   vote               Vote (KIP-595, 853, 996)       a candidate            every other voter
+//   beginQuorumEpoch   BeginQuorumEpoch               a new leader           voters that do not fetch
+//   endQuorumEpoch     EndQuorumEpoch                 a resigning leader     every other voter
+//   fetch              Fetch of __cluster_metadata-0  any replica            the leader
+//   fetchSnapshot      FetchSnapshot (KIP-630)        a replica far behind   the leader
 //
-// AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter are `propose` of a `VoterChange`, DescribeQuorum is
-// `describeQuorum`: people and other nodes ask them of the leader, and Raft sends neither.
+// AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter map to `propose` with a `VoterChange`, and DescribeQuorum
+// to `describeQuorum`. Tools and other nodes send these to the leader; `RaftNode` never sends them.
 
-/// Ties an answer to its request: unique among a node's requests, over restarts too.
+/// Matches a response to its request. Unique among a node's requests, also across restarts.
 public struct RequestNumber: RawRepresentable, Hashable, Sendable {
     public let rawValue: UInt64
 
     public init(rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// Why a request was refused; the wire has an error code for each.
+/// The reason why a Raft request was refused. Each case corresponds to a Kafka error code.
 public enum RaftError: Hashable, Sendable {
-    /// The request's epoch is over.
+    /// The request's epoch is older than the receiver's.
     case fencedLeaderEpoch
-    /// The request's epoch has not come to this node yet.
+    /// The request's epoch is newer than the receiver's.
     case unknownLeaderEpoch
     case notLeaderOrFollower
-    /// The voter that was meant had another disk.
+    /// The request was addressed to a voter with a different directory ID than the receiver's.
     case invalidVoterKey
     case snapshotNotFound
-    /// The chunk does not lie in the snapshot.
+    /// The requested position is outside the snapshot.
     case positionOutOfRange
 }
 
-/// What every answer says about the quorum.
+/// The fields that all Raft responses have: the error, and the responder's epoch and leader.
 public struct AnswerHeader: Hashable, Sendable {
     public var error: RaftError?
     public var epoch: RaftEpoch
-    /// The leader of that epoch, if it is known.
+    /// The leader of `epoch`, if the responder knows it.
     public var leaderID: Int32?
 
     public init(error: RaftError? = nil, epoch: RaftEpoch, leaderID: Int32?) {
@@ -45,11 +45,12 @@ public struct AnswerHeader: Hashable, Sendable {
     }
 }
 
-/// Asks for a vote in `epoch`; in a pre-vote, whether there would be one in the epoch after (KIP-996).
+/// Asks for a vote in `epoch`. A pre-vote only asks whether the vote would be granted in the next epoch
+/// (KIP-996).
 public struct VoteRequest: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var candidate: ReplicaKey
-    /// Whom the candidate takes the receiver for.
+    /// The node ID and directory ID that the candidate expects the receiver to have.
     public var voter: ReplicaKey
     /// Where the candidate's log ends.
     public var logEnd: OffsetAndEpoch
@@ -66,7 +67,7 @@ public struct VoteRequest: Hashable, Sendable {
     }
 }
 
-/// A vote, or none. `isPreVote` is the request's: the wire leaves it out, who asked knows it.
+/// The response to a `VoteRequest`. `isPreVote` is not on the wire: it is copied from the request.
 public struct VoteAnswer: Hashable, Sendable {
     public var header: AnswerHeader
     public var isGranted: Bool
@@ -79,11 +80,11 @@ public struct VoteAnswer: Hashable, Sendable {
     }
 }
 
-/// A leader tells that it leads.
+/// A leader's announcement to a voter that it has been elected in `epoch`.
 public struct BeginQuorumEpochRequest: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var leaderID: Int32
-    /// Whom the leader takes the receiver for.
+    /// The node ID and directory ID that the leader expects the receiver to have.
     public var voter: ReplicaKey
 
     public init(epoch: RaftEpoch, leaderID: Int32, voter: ReplicaKey) {
@@ -93,11 +94,11 @@ public struct BeginQuorumEpochRequest: Hashable, Sendable {
     }
 }
 
-/// A leader tells that it stops leading.
+/// A leader's announcement that it resigns, so that the voters start an election without waiting.
 public struct EndQuorumEpochRequest: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var leaderID: Int32
-    /// The other voters, those with the most of the log first.
+    /// The other voters, by descending log end offset.
     public var preferredSuccessors: [ReplicaKey]
 
     public init(epoch: RaftEpoch, leaderID: Int32, preferredSuccessors: [ReplicaKey]) {
@@ -107,14 +108,15 @@ public struct EndQuorumEpochRequest: Hashable, Sendable {
     }
 }
 
-/// A replica asks for what comes after its log, and so tells how much of it is on its stable storage.
+/// A replica's request for the records after its log end. Also acknowledges that the replica has synced all
+/// records before the fetch offset.
 public struct FetchRequest: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var replica: ReplicaKey
     /// Where the replica's log ends: the fetch offset and the last fetched epoch.
     public var logEnd: OffsetAndEpoch
     public var highWatermark: RaftOffset
-    /// How long the leader may wait for something to answer.
+    /// How long the leader may hold the request while it has nothing new.
     public var maximumWait: Duration
 
     public init(
@@ -129,17 +131,17 @@ public struct FetchRequest: Hashable, Sendable {
     }
 }
 
-/// The records of a fetch's answer.
+/// The records in a Fetch response.
 public enum FetchedRecords: Hashable, Sendable {
     case none
-    /// On the way out: the shell reads them when it sends, from `from` on, what fits, none at or after
-    /// `below`.
+    /// In an outgoing response: the range of offsets that the driver reads from the log when it sends, as
+    /// much of it as fits. `below` is exclusive.
     case read(from: RaftOffset, below: RaftOffset)
-    /// On the way in.
+    /// In an incoming response: the received batches.
     case batches([RaftBatch])
 }
 
-/// A fetch's answer: records, or where the logs diverge, or the snapshot to fetch instead.
+/// A Fetch response: either records, or the epoch at which the logs diverge, or a snapshot to fetch instead.
 public struct FetchAnswer: Hashable, Sendable {
     public var header: AnswerHeader
     public var highWatermark: RaftOffset
@@ -159,7 +161,7 @@ public struct FetchAnswer: Hashable, Sendable {
     }
 }
 
-/// Asks for the bytes of a snapshot from a position on.
+/// Requests the bytes of a snapshot, starting at `position`.
 public struct FetchSnapshotRequest: Hashable, Sendable {
     public var epoch: RaftEpoch
     public var replica: ReplicaKey
@@ -174,16 +176,17 @@ public struct FetchSnapshotRequest: Hashable, Sendable {
     }
 }
 
-/// The bytes of a snapshot's answer.
+/// The snapshot bytes in a FetchSnapshot response.
 public enum SnapshotChunk: Hashable, Sendable {
     case none
-    /// On the way out: the shell reads them when it sends, or answers `snapshotNotFound`.
+    /// In an outgoing response: the driver reads the bytes when it sends, or responds with
+    /// `snapshotNotFound`.
     case read(SnapshotID, position: Int64)
-    /// On the way in. `size` is the whole snapshot's.
+    /// In an incoming response: the received bytes. `size` is the size of the whole snapshot.
     case bytes([UInt8], position: Int64, size: Int64)
 }
 
-/// A part of a snapshot.
+/// A FetchSnapshot response with one chunk of a snapshot.
 public struct FetchSnapshotAnswer: Hashable, Sendable {
     public var header: AnswerHeader
     public var snapshot: SnapshotID
@@ -196,9 +199,9 @@ public struct FetchSnapshotAnswer: Hashable, Sendable {
     }
 }
 
-/// A message between two nodes. It may be lost, doubled, late or overtaken.
+/// A message between two Raft nodes. It may be lost, duplicated, delayed or reordered.
 public struct RaftMessage: Hashable, Sendable {
-    /// A request or an answer.
+    /// The content of a message: a request or a response.
     public enum Body: Hashable, Sendable {
         case vote(VoteRequest)
         case voteAnswer(VoteAnswer)
@@ -214,7 +217,7 @@ public struct RaftMessage: Hashable, Sendable {
 
     public var sender: Int32
     public var receiver: Int32
-    /// An answer has its request's.
+    /// The request's number. A response carries the number of the request that it answers.
     public var request: RequestNumber
     public var body: Body
 

@@ -1,6 +1,7 @@
-/// How a quorum whose voters are known by number only (kraft.version 0) comes to know their disks (KIP-853).
+/// The upgrade from kraft.version 0, where voters have only node IDs, to version 1, where they also have
+/// directory IDs (KIP-853).
 extension RaftNode {
-    /// Names the disks now if that is possible, whatever `namesDisksByItself` says.
+    /// Upgrades to kraft.version 1 now if that is possible, even if `namesDisksByItself` is false.
     public mutating func nameDisks(now: Duration) {
         let wasAllowed = namesDisksByItself
         namesDisksByItself = true
@@ -8,11 +9,11 @@ extension RaftNode {
         namesDisksByItself = wasAllowed
     }
 
-    /// Puts the voters with their disks into the log, as soon as each is known to have the log on one: its
-    /// fetches say on which. From then on who has lost its disk does not vote as its old self, and voters can
-    /// be changed.
+    /// Appends the voter set with directory IDs (kraft.version 1), once every voter is caught up and has
+    /// reported its directory ID in a fetch. From then on a node that has lost its disk cannot vote under its
+    /// old identity, and voters can be added and removed.
     ///
-    /// The nodes stay the same, so any majority before has a node in common with any after.
+    /// The change is safe because the nodes stay the same: old and new majorities always overlap.
     mutating func nameDisks() {
         let voters = log.voters
         guard namesDisksByItself, let leadership, highWatermark > leadership.epochStart,
@@ -32,7 +33,7 @@ extension RaftNode {
     private func disk(of voter: Voter, _ leadership: Leadership) -> RaftDirectoryID? {
         if let known = voter.key.directoryID { return known }
         if voter.key.id == replica.id { return replica.directoryID }
-        // Of several that the node has come with, the one that it has now.
+        // If the node has fetched with several directory IDs, use the most recent one.
         let latest = leadership.progress.filter { $0.key.id == voter.key.id }
             .max { ($0.value.lastFetch ?? .zero, $0.key.order) < ($1.value.lastFetch ?? .zero, $1.key.order) }
         guard let latest, let caughtUp = latest.value.lastCaughtUp,
@@ -43,6 +44,6 @@ extension RaftNode {
 }
 
 extension ReplicaKey {
-    /// Puts replicas into one order on every run.
+    /// A sort key that breaks ties between replicas the same way in every run.
     fileprivate var order: String { description }
 }

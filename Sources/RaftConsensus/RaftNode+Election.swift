@@ -1,4 +1,4 @@
-/// Votes, asked for and given.
+/// Leader election: requesting, granting and counting votes, and the messages that begin and end an epoch.
 extension RaftNode {
     mutating func askForVotes(isPreVote: Bool) {
         for voter in log.voters.quorum.voters where voter.key.id != replica.id {
@@ -30,13 +30,13 @@ extension RaftNode {
             var kept = promise
             kept.voted = request.candidate
             promise(kept)
-            // Whoever has just voted gives its candidate time to win.
+            // Restart the election timer, to give the candidate time to win.
             if role == .unattached { electionDeadline = now + electionDelay() }
         }
         reply(&self, granted: grants)
     }
 
-    /// Whether this node would help to replace the leader: not while it hears one.
+    /// Whether this node would grant a pre-vote: not while it is the leader or in contact with the leader.
     private var wouldVote: Bool {
         switch role {
         case .leader: false
@@ -45,7 +45,8 @@ extension RaftNode {
         }
     }
 
-    /// Whether the vote of this epoch is free, or was this candidate's already.
+    /// Whether this node may vote for `candidate`: it has neither a vote nor a leader in this epoch, or has
+    /// already voted for the same candidate.
     private func canVote(for candidate: ReplicaKey) -> Bool {
         if ignores(.oneVotePerEpoch) { return role != .leader }
         if let voted = promise.voted { return voted == candidate && role != .leader }
@@ -53,8 +54,8 @@ extension RaftNode {
     }
 
     mutating func handle(_ answer: VoteAnswer, _ message: RaftMessage) {
-        // Whom a prospect has given up as its leader, others may still name: that is no news of the leader. A
-        // prospect that followed again at that word would lose the votes that the word comes with.
+        // During a pre-vote, other voters may still name the leader that this node has timed out on. That
+        // does not show that the leader is alive, and following it again would discard their pre-votes.
         let isHearsay =
             role == .prospective && answer.header.epoch == promise.epoch
             && answer.header.leaderID == promise.leaderID && message.sender != promise.leaderID
@@ -72,7 +73,8 @@ extension RaftNode {
         count(ballot)
     }
 
-    /// Acts on the votes that have come in so far.
+    /// Counts the votes so far: advances to candidate or leader with a majority, backs off if the vote is
+    /// lost.
     mutating func count(_ ballot: Ballot) {
         let wasBlocked = self.ballot.map { log.voters.quorum.isBlocked(by: $0.refused) } ?? false
         self.ballot = ballot
@@ -87,7 +89,8 @@ extension RaftNode {
         }
     }
 
-    /// Nobody would vote for this node for now: back to where it came from, for a while.
+    /// Handles a lost or timed-out pre-vote: the node follows its previous leader again, or becomes
+    /// unattached, until the next election time-out.
     mutating func loseProspects() {
         if let leader = promise.leaderID, leader != replica.id {
             becomeFollower(of: leader, epoch: promise.epoch, after: preVoteBackoff())
@@ -97,7 +100,7 @@ extension RaftNode {
         }
     }
 
-    /// A leader has been elected.
+    /// Handles BeginQuorumEpoch: follows the announced leader, unless the epoch or the voter key is wrong.
     mutating func handle(_ request: BeginQuorumEpochRequest, _ message: RaftMessage) {
         func reply(_ node: inout RaftNode, _ error: RaftError? = nil) {
             node.answer(message.request, of: message.sender, .beginQuorumEpochAnswer(node.header(error)))
@@ -110,8 +113,8 @@ extension RaftNode {
         if fault == nil { reply(&self) }
     }
 
-    /// The leader stops leading. The first of its successors asks for votes at once, the others later, one
-    /// after another.
+    /// Handles EndQuorumEpoch from a resigning leader. The first preferred successor starts an election at
+    /// once, and each of the others one `electionBackoff` later than the one before.
     mutating func handle(_ request: EndQuorumEpochRequest, _ message: RaftMessage) {
         defer {
             let error: RaftError? = request.epoch < promise.epoch ? .fencedLeaderEpoch : nil

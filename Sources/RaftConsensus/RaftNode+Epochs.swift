@@ -1,23 +1,25 @@
 internal import Base
 
-/// Which epochs a node accepts. Epochs have 31 bits and never fall, so one message with a huge epoch could
-/// use up all that are left, and no election could follow it.
+/// Limits on the epochs that a node accepts. Epochs have 31 bits and never decrease, so one message with a
+/// huge epoch could exhaust them and make further elections impossible.
 extension RaftEpoch {
-    /// How far a request may be ahead of its receiver. A node that has missed more elections than this learns
-    /// the epoch from the responses to its own requests.
+    /// The most by which a request's epoch may exceed the receiver's. A node that has missed more elections
+    /// than this learns the epoch from the responses to its own requests.
     static let longestJump: Int32 = 1 << 16
-    /// Responses may name any epoch up to this one, which leaves 16 million elections.
+    /// The highest epoch that a node accepts from any response. It leaves room for 16 million elections.
     static let highestLearned = RaftEpoch(.max - (1 << 24))
-    /// No node enters a later epoch. `Int32.max` stays unused, so that it can be recognized as damage.
+    /// The highest epoch that a node enters. `Int32.max` stays unused, so that it can be recognized as
+    /// damage.
     static let last = RaftEpoch(.max - 1)
 
-    /// The highest epoch that a request may bring to a node in this epoch.
+    /// The highest epoch that a node in this epoch accepts in a request.
     fileprivate var reach: RaftEpoch { min(RaftEpoch(rawValue.addingSaturated(Self.longestJump)), .last) }
 }
 
 extension RaftNode {
-    /// Answers a request with an implausible epoch with UNKNOWN_LEADER_EPOCH, and drops such a response.
-    /// - Returns: whether the message is dealt with.
+    /// Rejects a message whose epoch is implausibly high: a request gets UNKNOWN_LEADER_EPOCH, and a response
+    /// is dropped.
+    /// - Returns: true if the message was rejected and must not be processed.
     mutating func refusesEpoch(of message: RaftMessage) -> Bool {
         let highest = max(promise.epoch, promise.epoch.reach)
         let highestInResponses = max(highest, .highestLearned)
@@ -33,14 +35,14 @@ extension RaftNode {
         case .endQuorumEpoch(let request):
             guard request.epoch > highest else { return false }
             body = .endQuorumEpochAnswer(refusal)
-        // These never change the receiver's epoch: it refuses all but its own.
+        // Fetches never change the receiver's epoch: the receiver refuses every epoch but its own.
         case .fetch, .fetchSnapshot: return false
         case .voteAnswer(let answer): return answer.header.epoch > highestInResponses
         case .beginQuorumEpochAnswer(let header), .endQuorumEpochAnswer(let header):
             return header.epoch > highestInResponses
         case .fetchSnapshotAnswer(let answer): return answer.header.epoch > highestInResponses
         case .fetchAnswer(let answer):
-            // The epoch of a snapshot becomes that of the log, and at the next start that of the node.
+            // Check the snapshot's epoch too: it becomes the log's epoch, and after a restart the node's.
             return answer.header.epoch > highestInResponses
                 || (answer.snapshot?.epoch ?? 0) > answer.header.epoch
         }
@@ -50,8 +52,9 @@ extension RaftNode {
 
     /// Replaces a stored epoch of `Int32.max`, which earlier releases accepted from any request.
     ///
-    /// The vote that it overwrote is lost, so the node goes on far beyond the last epoch of its log, and
-    /// votes for no other node there. What it promised in `Int32.max` holds, as it never returns there.
+    /// The node's real epoch and vote were overwritten, so it moves to an epoch far above the last one in its
+    /// log, and votes for itself there. It never returns to `Int32.max`, so it cannot vote twice in that
+    /// epoch.
     mutating func leaveUnusableEpoch() {
         guard promise.epoch > .last, log.end.epoch < .highestLearned else { return }
         promise(QuorumPromise(epoch: log.end.epoch.reach, voted: replica))

@@ -1,24 +1,25 @@
 internal import Base
 
-/// The leader of the epoch has refused a connection, and has not answered since.
+/// The state of a node whose leader has refused a connection and has not responded since.
 struct LeaderLoss: Hashable, Sendable {
-    /// Pre-votes that this node has lost since then.
+    /// The number of pre-votes that this node has lost since the leader refused the connection.
     var lostPreVotes = 0
 
-    /// After so many lost pre-votes, each within twice the time of the one before, the node waits as usual.
+    /// The number of lost pre-votes that are retried quickly, with a backoff that doubles each time. After
+    /// that the normal election time-out applies.
     static let quickAttempts = 3
 }
 
-/// Requests that will get no answer, because their connection was lost or refused.
+/// Handling of requests that get no response because their connection was lost or refused.
 ///
-/// | what happened | what the shell reports | what a voter does |
+/// | what happened | what the driver reports | what a voter does |
 /// | --- | --- | --- |
 /// | the leader's process has ended | its address refuses connections | asks for pre-votes at once |
-/// | a connection was lost | the request has failed | fetches again soon, to be answered at once |
+/// | a connection was lost | the request has failed | fetches again soon, with a maximum wait of zero |
 /// | the leader is paused, or cut off | nothing | waits for the fetch time-out |
 extension RaftNode {
-    /// A request of this node will get no answer. Reporting it is optional: without it the node waits until
-    /// the request times out.
+    /// Reports that a request of this node will get no response. Optional: without the report, the node waits
+    /// until the request times out.
     ///
     /// - Parameter isRefused: the receiver's address refused the connection, so no process listens there.
     public mutating func requestFailed(_ request: RaftMessage, isRefused: Bool, now: Duration) {
@@ -28,8 +29,8 @@ extension RaftNode {
         case .fetch(let body): fetchFailed(request, body.epoch, isRefused: isRefused)
         case .fetchSnapshot(let body): fetchFailed(request, body.epoch, isRefused: isRefused)
         case .vote(let body):
-            // A node without a process cannot vote. Without its refusal a split vote would last until the
-            // election time-out.
+            // Count a refused connection as a refused vote, because a stopped node cannot vote. Otherwise a
+            // split vote would last until the election time-out.
             guard isRefused, body.epoch == promise.epoch, body.isPreVote == (role == .prospective),
                 var ballot, !ballot.granted.contains(request.receiver)
             else { break }
@@ -51,21 +52,22 @@ extension RaftNode {
         else { return }
         leaderLoss = LeaderLoss()
         hasHeardFromLeader = false
-        // Only this node's way to the leader may be closed, or the leader may have moved.
+        // The leader may be alive but unreachable from here, or have a new address: ask other nodes too.
         doubtsLeader = true
         if mayStand { electionDeadline = min(electionDeadline, now + turnAfterLoss()) }
     }
 
-    /// The voters notice the end of a leader at almost the same time. They ask for votes one after another,
-    /// in the order of their IDs, so that votes are not split.
+    /// This voter's delay before its pre-vote after the leader has failed. All voters notice the failure at
+    /// almost the same time, so they start in the order of their IDs to avoid a split vote.
     private func turnAfterLoss() -> Duration {
         let others = log.voters.quorum.voters.filter { $0.key.id != promise.leaderID }
         let place = others.firstIndex { $0.matches(replica) } ?? others.count
         return configuration.turnAfterLoss * place
     }
 
-    /// How long to wait after a lost pre-vote. When the leader is gone, others may notice it a moment later,
-    /// so the next attempts follow soon. Then the election time-out applies: the others may hear the leader.
+    /// How long to wait after a lost pre-vote. If the leader refuses connections, the first retries are
+    /// quick, because other voters may notice the failure a moment later. After that the election time-out
+    /// applies, because the others may still reach the leader.
     mutating func preVoteBackoff() -> Duration {
         guard var loss = leaderLoss, loss.lostPreVotes < LeaderLoss.quickAttempts else {
             return electionDelay()

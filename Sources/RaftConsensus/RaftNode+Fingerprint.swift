@@ -1,12 +1,12 @@
-/// For the explorer of small quorums, which must know a state again when it comes back to it.
+/// State access for the test that explores all states of small quorums and must recognize repeated states.
 @_spi(Canaries) extension RaftNode {
-    /// The request whose answer the node waits for.
+    /// The fetch request that is in flight, if any.
     public var awaitedRequest: RequestNumber? { fetching.inFlight?.request }
 
-    /// Effects that wait for a promise.
+    /// The number of queued effects, such as those that wait for a write of the election state.
     public var heldEffectCount: Int { effects.effects.count }
 
-    /// Takes in all that decides what the node does next, but for times, and for numbers that only count.
+    /// Hashes all state that determines the node's next steps, except times and sequence numbers.
     public func hashState(into hasher: inout Hasher) {
         hasher.combine(promise)
         hasher.combine(role)
@@ -27,7 +27,7 @@
 }
 
 extension RaftLogView {
-    /// Takes in all but the numbers of tickets.
+    /// Hashes the state of the log, except the ticket numbers.
     func hashPlaces(into hasher: inout Hasher) {
         hasher.combine(startOffset)
         hasher.combine(end)
@@ -40,7 +40,7 @@ extension RaftLogView {
 }
 
 extension EffectQueue {
-    /// Takes in what waits, without the numbers of tokens, tickets and requests.
+    /// Hashes the queued effects, except the numbers of tokens, tickets and requests.
     func hashContent(into hasher: inout Hasher) {
         hasher.combine(awaited == nil)
         for effect in effects {

@@ -1,4 +1,5 @@
-/// A request to the leader, or to somebody who may know it: at most one is under way.
+/// The state of a replica's Fetch and FetchSnapshot requests, which go to the leader or to a node that may
+/// know the leader. At most one request is in flight.
 struct FetchAttempt: Hashable, Sendable {
     struct InFlight: Hashable, Sendable {
         let request: RequestNumber
@@ -6,37 +7,38 @@ struct FetchAttempt: Hashable, Sendable {
     }
 
     var inFlight: InFlight?
-    /// A pause after an answer of no use.
+    /// The earliest time for the next request: a backoff after an error or an unusable response.
     var notBefore: Duration
-    /// The connection of the last request was lost. Until the leader has answered, fetches do not wait there
-    /// for records: a leader that is alive shows it at once, however often its connections close.
+    /// Set when the connection of the last request was lost. Until the leader responds, fetches have a
+    /// maximum wait of zero, so that a live leader responds at once, however often its connections close.
     var needsPromptAnswer = false
 }
 
-/// What a replica does to have the leader's log: fetches, appends, cuts off what the leader does not have.
+/// The follower's side of replication: fetches from the leader, appends, and truncates diverging records.
 extension RaftNode {
-    /// When the next request is to be sent or given up; nil while something else must come first.
+    /// When to send the next fetch, or to time out the one in flight; nil if the node cannot fetch now.
     var fetchDue: Duration? {
         guard role == .follower || role == .unattached else { return nil }
         if let inFlight = fetching.inFlight { return inFlight.deadline }
         return mayRequest && (role == .follower || !knownNodes.isEmpty) ? fetching.notBefore : nil
     }
 
-    /// A fetch tells what is synced, and so waits for that; and it would wait for a promise anyway.
+    /// Whether a fetch may be sent. The log must be synced, because the fetch offset acknowledges all earlier
+    /// records, and no write of the election state may be pending, which would hold the request back.
     private var mayRequest: Bool {
         if effects.hasPromiseUnderWay { return false }
         if let download { return !download.isWhole }
         return log.isSynced || ignores(.fetchFromSyncedEnd)
     }
 
-    /// Who may know the leader.
+    /// The nodes that can be asked for the leader: voters and bootstrap nodes, except this node.
     private var knownNodes: [Int32] {
         let voters = log.voters.quorum.voters.map(\.key.id)
         return (voters + configuration.bootstrapNodes.filter { !voters.contains($0) })
             .filter { $0 != replica.id }
     }
 
-    /// Sends the next request if it is time for it.
+    /// Sends the next Fetch or FetchSnapshot request if one is due.
     mutating func requestIfDue() {
         if fault != nil { return }
         guard let due = fetchDue, now >= due else { return }
@@ -61,7 +63,8 @@ extension RaftNode {
         fetching.inFlight = .init(request: request, deadline: now + patient(configuration.requestTimeout))
     }
 
-    /// The leader; where there is none, or none that answers, one after another who may know it.
+    /// The node to fetch from: the leader, or a random known node if there is no leader. If the leader does
+    /// not respond, half of the requests go to a random node.
     private mutating func requestTarget() -> Int32? {
         let leader = role == .follower ? promise.leaderID : nil
         if let leader, !doubtsLeader || generator.next() % 2 == 0 { return leader }
@@ -69,7 +72,8 @@ extension RaftNode {
         return nodes.isEmpty ? leader : nodes[Int(generator.next() % UInt64(nodes.count))]
     }
 
-    /// Takes the answer to the request that is under way, and says whether it is the leader's.
+    /// Processes the header of a fetch response, and restarts the fetch time-out if it is valid.
+    /// - Returns: true if it is the current leader's successful response to the request in flight.
     mutating func isFromLeader(_ header: AnswerHeader, _ message: RaftMessage) -> Bool {
         if fetching.inFlight?.request != message.request, !ignores(.answerOnce) { return false }
         fetching.inFlight = nil
@@ -78,7 +82,7 @@ extension RaftNode {
             promise.leaderID == message.sender
         else { return false }
         if header.error != nil {
-            // It led this epoch and says that it does so no longer.
+            // The leader of this epoch reports that it no longer leads, so stop following it.
             if header.error == .notLeaderOrFollower, header.leaderID == nil { becomeUnattached() }
             return false
         }
@@ -103,7 +107,8 @@ extension RaftNode {
         advanceHighWatermark(to: min(answer.highWatermark, log.endOffset))
     }
 
-    /// Whether batches are what a leader of this epoch can have after this log.
+    /// Whether the batches continue this log: contiguous offsets, and epochs that neither decrease nor exceed
+    /// the current epoch.
     private func follows(_ batches: [RaftBatch]) -> Bool {
         var end = log.end
         for batch in batches {
@@ -117,7 +122,8 @@ extension RaftNode {
         return true
     }
 
-    /// The leader's last epoch that is not after this log's ends there: at most up to there the logs agree.
+    /// Truncates a diverging log. `leaderEnd` is the diverging epoch from the Fetch response, with its end
+    /// offset on the leader: the logs match at most up to there. Halts rather than drop committed records.
     private mutating func truncate(after leaderEnd: OffsetAndEpoch) {
         let own = log.endOffset(of: leaderEnd.epoch)
         let target = own.epoch == leaderEnd.epoch ? min(own.offset, leaderEnd.offset) : own.offset

@@ -1,8 +1,8 @@
 internal import Base
 
-/// What a leader does: appends, answers fetches, counts who has what.
+/// The leader's side of replication: appends, responds to fetches and advances the high watermark.
 extension RaftNode {
-    /// Appends records of the leader's own.
+    /// Appends one batch in the current epoch, and responds to the fetches that wait for records.
     mutating func appendAsLeader(recordCount: Int64, _ payload: RaftPayload, voters: Quorum?) {
         let batch = RaftBatch(
             baseOffset: log.endOffset, recordCount: recordCount, epoch: promise.epoch, voters: voters,
@@ -15,7 +15,8 @@ extension RaftNode {
 
     // MARK: Time
 
-    /// What a leader does as time passes.
+    /// Runs the leader's timed work: the quorum check, BeginQuorumEpoch retries, the kraft.version upgrade
+    /// and responses to expired fetches.
     mutating func leaderTick() {
         guard let leadership else { return }
         if let deadline = checkQuorumDeadline(leadership), now >= deadline { return becomeResigned() }
@@ -24,7 +25,7 @@ extension RaftNode {
         answerParked()
     }
 
-    /// When the leader must step down unless a majority fetches. Nil when it alone is one.
+    /// The time at which the leader resigns unless a majority fetches first. Nil if it is the only voter.
     func checkQuorumDeadline(_ leadership: Leadership) -> Duration? {
         if log.voters.quorum.isMajority([replica.id]) { return nil }
         let contact = log.voters.quorum.majorityValue { voter in
@@ -37,11 +38,11 @@ extension RaftNode {
         leadership.progress(of: voter)?.lastFetch ?? leadership.since
     }
 
-    /// Tells voters who do not fetch that this node leads, again and again.
+    /// Sends BeginQuorumEpoch to voters that have not fetched recently, and schedules the next round.
     mutating func announce() {
         guard var leadership else { return }
         let interval = configuration.fetchTimeout / 2
-        // A leader without other voters only has observers to forget.
+        // A single voter needs this timer only to expire observers, so the interval can be long.
         let isAlone = log.voters.quorum.voters.allSatisfy { $0.key.id == replica.id }
         leadership.nextAnnouncement = now + (isAlone ? configuration.observerTimeout : interval)
         forgetObservers(&leadership)
@@ -63,7 +64,7 @@ extension RaftNode {
 
     // MARK: Fetches
 
-    /// Why a request that only a leader answers is not answered.
+    /// The error for a Fetch or FetchSnapshot request in `epoch`; nil if this node is that epoch's leader.
     func refusal(of epoch: RaftEpoch) -> RaftError? {
         if epoch < promise.epoch { return .fencedLeaderEpoch }
         if epoch > promise.epoch { return .unknownLeaderEpoch }
@@ -92,7 +93,8 @@ extension RaftNode {
         self.answer(message.request, of: message.sender, .fetchAnswer(answer))
     }
 
-    /// A replica has all before its fetch offset, synced, as this log has it.
+    /// Handles a fetch whose offset and epoch match this log: records the replica's progress, advances the
+    /// high watermark, and responds now or when there is something new.
     private mutating func agreed(_ request: FetchRequest, _ message: RaftMessage) {
         let fetch = ParkedFetch(
             request: message.request, offset: request.logEnd.offset, highWatermark: request.highWatermark,
@@ -108,7 +110,8 @@ extension RaftNode {
         answerParked()
     }
 
-    /// Changes what is known of a replica. False when there are too many to know them all.
+    /// Updates a replica's progress. Returns false if the replica is not tracked: this node is not the
+    /// leader, or `maximumObservers` is reached.
     @discardableResult
     mutating func update(_ key: ReplicaKey, _ change: (inout FollowerProgress) -> Void) -> Bool {
         guard var leadership else { return false }
@@ -120,7 +123,7 @@ extension RaftNode {
         return true
     }
 
-    /// Answers the fetches that wait for what there is now, or have waited enough.
+    /// Responds to the waiting fetches that have new records or a new high watermark, or have timed out.
     mutating func answerParked() {
         guard var leadership else { return }
         var ready: [(id: Int32, fetch: ParkedFetch)] = []
@@ -132,7 +135,7 @@ extension RaftNode {
             ready.append((key.id, fetch))
         }
         self.leadership = leadership
-        // In an order that does not depend on the hash values of this process.
+        // Sort, so that the order of responses does not depend on this process's hash seed.
         ready.sort { ($0.id, $0.fetch.request.rawValue) < ($1.id, $1.fetch.request.rawValue) }
         for (id, fetch) in ready { answer(fetch, of: id) }
     }
@@ -147,9 +150,9 @@ extension RaftNode {
         self.answer(fetch.request, of: id, .fetchAnswer(answer))
     }
 
-    // MARK: What is committed
+    // MARK: High watermark
 
-    /// Moves the high watermark to what a majority of the voters has on stable storage.
+    /// Advances the high watermark to the offset that a majority of the voters has synced.
     mutating func advanceHighWatermark() {
         guard let leadership else { return }
         let own = ignores(.countSyncedEnd) ? log.endOffset : log.syncedEndOffset
@@ -157,8 +160,8 @@ extension RaftNode {
             voter.matches(replica) ? own : leadership.progress(of: voter)?.endOffset ?? 0
         }
         guard let reached, reached > highWatermark else { return }
-        // A majority that has a record of an earlier epoch may still lose it to a leader that never saw it;
-        // one that has a record of this epoch may not (Raft, section 5.4.2).
+        // Commit only once a majority has a record of this epoch. Until then, records of earlier epochs can
+        // be overwritten by a later leader even if a majority has them (Raft, section 5.4.2).
         if reached <= leadership.epochStart, !ignores(.commitOwnEpoch) { return }
         advanceHighWatermark(to: reached)
         answerParked()

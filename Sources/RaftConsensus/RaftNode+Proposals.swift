@@ -1,5 +1,5 @@
-/// Where records that were proposed will stand, if they come to be committed: as soon as the high watermark
-/// has passed `endOffset` while the node has led in `epoch` without a break.
+/// The offsets and epoch assigned to proposed records. The records are committed once the high watermark
+/// reaches `endOffset`, provided that the node has been the leader of `epoch` all along.
 public struct Proposal: Hashable, Sendable {
     public let baseOffset: RaftOffset
     public let endOffset: RaftOffset
@@ -8,27 +8,27 @@ public struct Proposal: Hashable, Sendable {
 
 /// A change of one voter (KIP-853).
 public enum VoterChange: Hashable, Sendable {
-    /// A replica that has followed the log becomes a voter.
+    /// Adds a replica that has caught up with the log as a voter.
     case add(Voter)
     case remove(ReplicaKey)
-    /// A voter has other endpoints or versions; its disk is the same.
+    /// Changes a voter's endpoints or supported versions. Its directory ID stays the same.
     case update(Voter)
 }
 
-/// Why a proposal was not taken. Nothing has changed then.
+/// The reason why a proposal was refused. A refused proposal changes nothing.
 public enum RaftRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     case notLeader(leaderID: Int32?)
-    /// So many records wait to be committed that no more are taken.
+    /// The number of uncommitted records has reached `maximumUncommittedRecords`.
     case tooManyUncommitted(Int64)
     /// The leader has committed nothing in its epoch yet.
     case epochNotCommitted(RaftEpoch)
-    /// The voters at this offset are not committed yet.
+    /// The previous voter change, at this offset, is not committed yet.
     case changeInProgress(RaftOffset)
-    /// Voters are known by number only (kraft.version 0).
+    /// The directory ID of this voter is unknown, as in kraft.version 0, where voters have only node IDs.
     case unknownDirectory(Int32)
     case alreadyVoter(Int32)
     case notVoter(ReplicaKey)
-    /// The replica must have the log first. `logEndOffset`: how much of it it has; nil, it does not fetch.
+    /// The replica to be added has not caught up. `logEndOffset` is nil if it has not fetched.
     case notCaughtUp(ReplicaKey, logEndOffset: RaftOffset?)
     case lastVoter(ReplicaKey)
 
@@ -52,11 +52,11 @@ public enum RaftRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// What a leader takes from above.
+/// Proposals: the records and voter changes that the controller asks the leader to append.
 extension RaftNode {
     /// Appends records, as one batch.
     ///
-    /// - Returns: where they stand. They are only queued then, neither synced nor committed.
+    /// - Returns: the offsets of the records. The append is only queued, neither synced nor committed.
     public mutating func propose(
         _ records: [UInt8], recordCount: Int64, now: Duration
     ) throws(RaftRefusal) -> Proposal {
@@ -68,7 +68,7 @@ extension RaftNode {
         return append(recordCount: recordCount, .records(records), voters: nil)
     }
 
-    /// Appends voters, one of which is changed. They count at once.
+    /// Appends a voter set that differs in one voter. It takes effect at once, before it is committed.
     public mutating func propose(_ change: VoterChange, now: Duration) throws(RaftRefusal) -> Proposal {
         let leadership = try requireLeadership(now)
         let voters = log.voters
@@ -83,8 +83,7 @@ extension RaftNode {
         return append(recordCount: 1, .voters, voters: quorum)
     }
 
-    /// Stops leading, in favour of the voter that has the most of the log. A node that does not lead stays as
-    /// it is.
+    /// Resigns as leader, in favour of the voter with the longest log. Has no effect on other roles.
     public mutating func resign(now: Duration) {
         tick(now: now)
         if fault == nil { becomeResigned() }
@@ -108,7 +107,7 @@ extension RaftNode {
 
     private func requireCaughtUp(_ key: ReplicaKey, _ leadership: Leadership) throws(RaftRefusal) {
         let progress = leadership.progress[key]
-        // One that has gone since would be missed when the next record is to be committed.
+        // Also require a recent fetch: a new voter that has stopped since it caught up could block commits.
         guard let caughtUp = progress?.lastCaughtUp, now <= caughtUp + configuration.caughtUpWithin,
             let lastFetch = progress?.lastFetch, now <= lastFetch + configuration.checkQuorumTimeout
         else {
@@ -116,7 +115,7 @@ extension RaftNode {
         }
     }
 
-    /// The voters after a change, if it can be made.
+    /// Returns the voter set after `change`, or throws if the change is invalid.
     static func quorum(_ quorum: Quorum, after change: VoterChange) throws(RaftRefusal) -> Quorum {
         if let unknown = quorum.voters.first(where: { $0.key.directoryID == nil }) {
             throw .unknownDirectory(unknown.key.id)

@@ -1,8 +1,8 @@
 internal import Base
 
-/// The ways from role to role. All that a role has of its own is set up and cleared here.
+/// Transitions between Raft roles. The state of each role is set up and cleared here.
 extension RaftNode {
-    /// Ends what the last role had under way.
+    /// Clears the state of the current role, and fails waiting fetches with NOT_LEADER_OR_FOLLOWER.
     private mutating func leaveRole() {
         let parked = (leadership?.progress ?? [:]).compactMap { key, progress in
             progress.parked.map { (key.id, $0.request) }
@@ -13,7 +13,7 @@ extension RaftNode {
         download = nil
         fetching = FetchAttempt(notBefore: now)
         role = .unattached
-        // In an order that does not depend on the hash values of this process.
+        // Sort, so that the order of responses does not depend on this process's hash seed.
         for (id, request) in parked.sorted(by: { ($0.0, $0.1.rawValue) < ($1.0, $1.1.rawValue) }) {
             answer(
                 request, of: id,
@@ -27,7 +27,8 @@ extension RaftNode {
         effects.add(.becameRole(role, epoch: promise.epoch, leaderID: leaderID))
     }
 
-    /// Follows nobody: in a higher epoch whose leader is not known, or after the leader has gone.
+    /// Becomes unattached (without a leader): in a higher epoch whose leader is unknown, or after losing the
+    /// leader.
     mutating func becomeUnattached(epoch: RaftEpoch? = nil, after delay: Duration? = nil) {
         leaveRole()
         if let epoch, epoch > promise.epoch { promise(QuorumPromise(epoch: epoch)) }
@@ -41,7 +42,7 @@ extension RaftNode {
             return halt(.twoLeaders(epoch: epoch, known: known, other: leader))
         }
         leaveRole()
-        // Doubts are about the leader before this one.
+        // `doubtsLeader` referred to the previous leader, so reset it for a new one.
         if epoch > promise.epoch || promise.leaderID == nil { doubtsLeader = false }
         let voted = epoch == promise.epoch ? promise.voted : nil
         promise(QuorumPromise(epoch: epoch, leaderID: leader, voted: voted))
@@ -49,7 +50,8 @@ extension RaftNode {
         become(.follower)
     }
 
-    /// Asks the others whether they would vote for this node, without disturbing a leader that they hear.
+    /// Starts a pre-vote: asks the voters whether they would elect this node. The epoch stays the same, so a
+    /// working leader is not disrupted.
     mutating func becomeProspective() {
         leaveRole()
         ballot = Ballot(granted: [replica.id])
@@ -59,7 +61,7 @@ extension RaftNode {
         if log.voters.quorum.isMajority([replica.id]) { becomeCandidate() }
     }
 
-    /// Begins an epoch and votes for itself in it.
+    /// Starts an election: increments the epoch, votes for this node and requests the other votes.
     mutating func becomeCandidate() {
         if promise.epoch >= .last { return halt(.noEpochLeft(promise.epoch)) }
         leaveRole()
@@ -77,8 +79,8 @@ extension RaftNode {
         promise(QuorumPromise(epoch: promise.epoch, leaderID: replica.id, voted: promise.voted))
         leadership = Leadership(epochStart: log.endOffset, since: now, nextAnnouncement: now)
         become(.leader)
-        // Voters that only the configuration or a snapshot of nothing tells are put into the log, for those
-        // who come later to find.
+        // If the voter set comes only from the configuration or the bootstrap snapshot, write it to the log,
+        // so that replicas that join later can read it.
         let voters = log.voters
         let isFirst = voters.offset < 0 && voters.quorum.voters.allSatisfy { $0.key.directoryID != nil }
         appendAsLeader(
@@ -87,7 +89,8 @@ extension RaftNode {
         announce()
     }
 
-    /// Leads no longer, and does not follow anybody in this epoch.
+    /// Resigns as leader and sends EndQuorumEpoch to the other voters. The node follows no leader in this
+    /// epoch.
     mutating func becomeResigned() {
         guard let leadership else { return }
         let successors = successors(leadership)
@@ -99,7 +102,7 @@ extension RaftNode {
         for successor in successors { send(.endQuorumEpoch(request), to: successor.id) }
     }
 
-    /// The other voters, those with the most of the log first.
+    /// The other voters, by descending log end offset.
     private func successors(_ leadership: Leadership) -> [ReplicaKey] {
         let others = log.voters.quorum.voters.filter { $0.key.id != replica.id }
         let ends: [(key: ReplicaKey, end: RaftOffset)] = others.map { voter in
@@ -108,8 +111,8 @@ extension RaftNode {
         return ends.sorted { $0.end == $1.end ? $0.key.id < $1.key.id : $0.end > $1.end }.map(\.key)
     }
 
-    /// Learns what a message says about the quorum.
-    /// - Returns: false when the message is of an epoch that is over.
+    /// Adopts the epoch and leader from a message, and changes the role if they are new.
+    /// - Returns: false if the message's epoch is stale, or the node has halted.
     @discardableResult
     mutating func learn(_ header: AnswerHeader) -> Bool {
         if header.epoch < promise.epoch { return false }

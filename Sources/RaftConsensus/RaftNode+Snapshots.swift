@@ -4,13 +4,14 @@ internal import Base
 struct SnapshotDownload: Hashable, Sendable {
     let id: SnapshotID
     var position: Int64 = 0
-    /// All of it has come; it is being checked and put in place.
+    /// Whether all bytes have arrived, so that the driver is verifying and installing the snapshot.
     var isWhole = false
 }
 
-/// Snapshots (KIP-630): taken by the shell, fetched by those who are too far behind.
+/// Snapshots (KIP-630). The driver creates them, and replicas that are behind the log start offset fetch
+/// them.
 extension RaftNode {
-    /// The shell has made a snapshot of what is committed: it is whole and on stable storage.
+    /// Reports that the driver has written and synced a snapshot. It must contain only committed records.
     public mutating func snapshotTaken(_ id: SnapshotID) {
         invariant(
             id.offset <= highWatermark,
@@ -18,7 +19,7 @@ extension RaftNode {
         _ = log.noteSnapshot(id)
     }
 
-    /// The log is to start at `offset` from now on. A snapshot must have what is before it.
+    /// Advances the log start offset to `offset`. A snapshot must cover all earlier records.
     public mutating func advanceLogStart(to offset: RaftOffset) {
         let end = log.snapshot?.offset ?? 0
         invariant(offset <= end, "records before \(offset) are in no snapshot; the last ends at \(end)")
@@ -55,7 +56,7 @@ extension RaftNode {
             case .bytes(let bytes, let position, let size) = answer.chunk,
             position == download.position, !bytes.isEmpty, size >= position + Int64(bytes.count)
         else {
-            // Whatever is wrong with the snapshot, the next fetch says what to do instead.
+            // Abandon the download on any error. The next Fetch response names the snapshot to use instead.
             if role == .follower, wasAsked, download?.isWhole == false, fetching.inFlight == nil {
                 abandonDownload()
             }
@@ -74,7 +75,7 @@ extension RaftNode {
         fetching.notBefore = now + configuration.retryBackoff
     }
 
-    /// The log begins anew after a snapshot that has been fetched. One that came too late is left alone.
+    /// Resets the log to the end of a downloaded snapshot. Ignores a snapshot that has become obsolete.
     mutating func install(_ id: SnapshotID, _ voters: Quorum) {
         let wasAsked = download?.id == id
         if wasAsked { download = nil }

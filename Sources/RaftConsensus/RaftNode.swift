@@ -1,57 +1,59 @@
 public import Base
 
-/// A member of the quorum that replicates the metadata log, or an observer of it: Raft, shaped as KRaft
-/// (KIP-595, 630, 853, 996).
+/// The Raft state machine of one voter or observer of the metadata log, in the form of KRaft (KIP-595, 630,
+/// 853, 996).
 ///
-/// A value: what comes in is handed to `step`, `tick`, `propose` and `complete`, and what is to be done comes
-/// out of `takeEffects`. It reads no clock and draws its random numbers from a generator that it is given, so
-/// the same inputs give the same outputs. RaftEffects.swift says what whoever runs it must do.
+/// The node does no input or output. Its driver passes inputs to `step`, `tick`, `propose` and `complete`,
+/// and carries out the effects from `takeEffects`. Time and the random generator are passed in too, so the
+/// same inputs give the same outputs. RaftEffects.swift has the driver's contract.
 public struct RaftNode: Sendable {
-    /// Who this node is.
+    /// This node's ID and directory ID.
     public let replica: ReplicaKey
     public let configuration: RaftConfiguration
-    /// What this node has promised: written before anything that follows from it leaves.
+    /// The election state: epoch, leader and vote. It is synced before any message that depends on it is
+    /// sent.
     public internal(set) var promise: QuorumPromise
-    /// What it knows of its log.
+    /// The offsets, epochs and voter sets of this node's log.
     public internal(set) var log: RaftLogView
     public internal(set) var role = RaftRole.unattached
-    /// All before it is committed. It never falls.
+    /// All records before this offset are committed. Never decreases.
     public internal(set) var highWatermark: RaftOffset
-    /// Why the node takes no further part.
+    /// The fault that has halted the node; nil while it runs.
     public internal(set) var fault: RaftFault?
-    /// Whether a leader raises kraft.version to 1 as soon as it knows the disks of all voters.
+    /// Whether a leader raises kraft.version to 1 as soon as it knows the directory IDs of all voters.
     public var namesDisksByItself = true
 
-    /// The votes, while prospective or candidate.
+    /// The votes received so far; nil unless the node is prospective or a candidate.
     var ballot: Ballot?
-    /// While leader.
+    /// The leader's state; nil in all other roles.
     var leadership: Leadership?
-    /// Whether the leader that is followed has answered.
+    /// Whether the leader has responded to a fetch since this node became its follower.
     var hasHeardFromLeader = false
-    /// The leader has not answered, and nobody would elect another: it may have moved, which others may know.
+    /// Set when the leader is unreachable, but has not been replaced. The leader may have a new address, so
+    /// some fetches go to other nodes, which may know it.
     var doubtsLeader = false
     /// Set while the leader of this epoch refuses connections; nil again when it answers.
     var leaderLoss: LeaderLoss?
-    /// When a role that waits for something has waited enough. Not used by leaders.
+    /// When the election or fetch time-out of the current role expires. Not used by leaders.
     var electionDeadline: Duration
     var fetching: FetchAttempt
     var download: SnapshotDownload?
     var lastRequest: UInt64
     var generator: SeededGenerator
     var effects = EffectQueue()
-    /// The highest time that was told.
+    /// The latest time that the driver has passed in.
     var now: Duration
     private var patience = ElectionBackoff()
     let ignoredRule: SafetyRule?
 
-    /// A node as it comes to life.
+    /// Creates a node from the state found on disk at start-up.
     ///
     /// - Parameters:
-    ///   - replica: who it is. A directory that was found empty has a new ID.
-    ///   - promise: what was found on stable storage.
-    ///   - log: what was found of the log, all of it synced.
-    ///   - generator: for time-outs and request numbers; seeded differently in each process's life.
-    ///   - now: since any start, not going back.
+    ///   - replica: the node's ID and directory ID. A directory that was found empty has a new ID.
+    ///   - promise: the election state from stable storage.
+    ///   - log: the recovered log, which must be fully synced.
+    ///   - generator: for time-outs and request numbers; needs a different seed at each start.
+    ///   - now: monotonic time, from any origin.
     public init(
         replica: ReplicaKey, promise: QuorumPromise, log: RaftLogView, configuration: RaftConfiguration,
         generator: SeededGenerator, now: Duration
@@ -61,7 +63,7 @@ public struct RaftNode: Sendable {
             now: now, ignoring: nil)
     }
 
-    /// A node that ignores a rule, for tests of the tests.
+    /// Creates a node that breaks one safety rule, to check that the simulation detects the violation.
     @_spi(Canaries) public init(
         replica: ReplicaKey, promise: QuorumPromise, log: RaftLogView, configuration: RaftConfiguration,
         generator: SeededGenerator, now: Duration, ignoring rule: SafetyRule?
@@ -73,45 +75,45 @@ public struct RaftNode: Sendable {
         self.generator = generator
         self.now = now
         ignoredRule = rule
-        // What a snapshot contains was committed.
+        // A snapshot contains only committed records, so the high watermark starts at its end.
         highWatermark = max(log.startOffset, log.snapshot?.offset ?? 0)
         electionDeadline = now
         fetching = FetchAttempt(notBefore: now)
         lastRequest = self.generator.next()
         leaveUnusableEpoch()
-        // A log that has seen more than the promise tells that the promise is an old one.
+        // If the log has a higher epoch than the stored election state, that state is stale.
         if log.end.epoch > promise.epoch { self.promise(QuorumPromise(epoch: log.end.epoch)) }
-        // Whoever led or voted for itself before takes part in that epoch no more: what it had appended may
-        // be lost, and other records must not take those places.
+        // A former leader or candidate does not resume its role in the same epoch: a crash may have lost
+        // records that it appended, and it must not write different ones at the same offsets.
         if let leader = self.promise.leaderID, leader != replica.id {
             role = .follower
             electionDeadline = now + fetchDeadline()
         } else {
             electionDeadline = now + electionDelay()
         }
-        // Whom nobody else can keep from being elected need not wait to see whether somebody leads.
+        // The only voter starts its election at once: there can be no other leader to wait for.
         if log.voters.quorum.contains(replica), log.voters.quorum.isMajority([replica.id]) {
             electionDeadline = now
         }
         requestIfDue()
     }
 
-    /// Whether this node is a voter, as far as its log tells.
+    /// Whether this node is in the latest voter set of its own log.
     public var isVoter: Bool { log.voters.quorum.contains(replica) }
 
-    /// Whether it may ask for votes: also while it is not known to be committed that it is a voter no longer.
-    /// Nobody else may have the record that says so, and then nobody else can be elected (Ongaro's thesis,
-    /// section 4.2.2).
+    /// Whether this node may start an election: it is a voter, or its removal is not known to be committed.
+    /// It may be the only node that has the removal record, and then no other node can be elected (Ongaro's
+    /// thesis, section 4.2.2).
     var mayStand: Bool { log.quorums(notBelow: highWatermark).contains { $0.contains(replica) } }
 
-    /// Whether the node leads, and something that it has written in its epoch is committed: then all is that
-    /// was there before.
+    /// Whether this node is the leader and has committed a record of its own epoch, which also commits all
+    /// records of earlier epochs.
     public var hasCommittedItsEpoch: Bool { leadership.map { highWatermark > $0.epochStart } ?? false }
 
     /// Whether the leader of the node's epoch refuses connections, and has not answered since it did.
     public var hasLostLeader: Bool { leaderLoss != nil }
 
-    /// The leader of the node's epoch: itself, or whom it follows.
+    /// The current leader's node ID: this node or the one that it follows. Nil in all other roles.
     public var leaderID: Int32? {
         switch role {
         case .leader: replica.id
@@ -138,15 +140,15 @@ public struct RaftNode: Sendable {
         return deadline
     }
 
-    // MARK: What comes in
+    // MARK: Inputs
 
-    /// Time has passed. Times before those told earlier change nothing.
+    /// Advances the node's clock and handles expired time-outs. The clock never moves backwards.
     public mutating func tick(now: Duration) {
         if fault != nil { return }
         pass(to: now)
     }
 
-    /// Takes a message that was sent to this node.
+    /// Handles a request or response from another node.
     public mutating func step(_ message: RaftMessage, now: Duration) {
         if fault != nil || message.receiver != replica.id || message.sender == replica.id { return }
         pass(to: now)
@@ -165,10 +167,10 @@ public struct RaftNode: Sendable {
         requestIfDue()
     }
 
-    /// Something that was asked for is done.
+    /// Reports that the driver has finished an effect, such as a sync of the log.
     public mutating func complete(_ completion: RaftCompletion, now: Duration) {
         if fault != nil { return }
-        // A promise is kept before the time is told: time may let a new one be made.
+        // Mark the write as done before advancing the time: a time-out may start the next write.
         if case .persisted(let token) = completion, !ignores(.promiseBeforeMessage) {
             effects.persisted(token)
         }
@@ -184,7 +186,7 @@ public struct RaftNode: Sendable {
         requestIfDue()
     }
 
-    /// What to do now, in this order. Call until it is empty.
+    /// Removes and returns the effects to carry out now, in order. Call it until it returns an empty array.
     public mutating func takeEffects() -> [RaftEffect] {
         if ignores(.promiseBeforeMessage) { effects.stopWaiting() }
         return effects.take()
@@ -198,7 +200,8 @@ public struct RaftNode: Sendable {
             leaderTick()
         } else {
             if now >= electionDeadline {
-                // Who cannot keep its promises now cannot be elected either.
+                // Postpone the election while the election state is being written: votes could not be
+                // requested before the write ends.
                 if effects.hasPromiseUnderWay {
                     electionDeadline = now + electionDelay()
                 } else {
@@ -219,7 +222,7 @@ public struct RaftNode: Sendable {
         }
     }
 
-    /// A random time from nothing up to, not including, `limit`.
+    /// A random duration from zero up to, but not including, `limit`.
     mutating func random(below limit: Duration) -> Duration {
         let nanoseconds = limit / Duration.nanoseconds(1)
         return .nanoseconds(nanoseconds > 0 ? Int64(generator.next() % UInt64(nanoseconds)) : 0)
@@ -235,16 +238,16 @@ public struct RaftNode: Sendable {
         return time + random(below: time / 4)
     }
 
-    /// A time-out that is configured, as long as it is at the moment.
+    /// Returns a configured time-out multiplied by the current factor of `ElectionBackoff`.
     func patient(_ time: Duration) -> Duration {
         time * patience.factor(now: now, fetchTimeout: configuration.fetchTimeout)
     }
 
-    // MARK: What goes out
+    // MARK: Outputs
 
     func ignores(_ rule: SafetyRule) -> Bool { ignoredRule == rule }
 
-    /// Changes what is promised. All that follows waits until it is kept.
+    /// Changes the election state and queues its write. All later effects wait until the write is durable.
     mutating func promise(_ new: QuorumPromise) {
         if new == promise { return }
         if new.epoch > promise.epoch {
@@ -256,7 +259,7 @@ public struct RaftNode: Sendable {
         effects.persist(new)
     }
 
-    /// Sends a request with a number of its own.
+    /// Queues a request with a new request number, and returns the number.
     @discardableResult
     mutating func send(_ body: RaftMessage.Body, to receiver: Int32) -> RequestNumber {
         lastRequest &+= 1
@@ -269,7 +272,7 @@ public struct RaftNode: Sendable {
         effects.add(.send(RaftMessage(sender: replica.id, receiver: receiver, request: request, body: body)))
     }
 
-    /// What every answer says.
+    /// The header for a response: the error, and this node's epoch and leader.
     func header(_ error: RaftError? = nil) -> AnswerHeader {
         AnswerHeader(error: error, epoch: promise.epoch, leaderID: leaderID)
     }

@@ -1,4 +1,4 @@
-/// Counts the leaders of a quorum, Raft's term (KIP-595). 0: before the first election.
+/// A leader epoch, which Raft calls a term (KIP-595). It is 0 before the first election.
 public struct RaftEpoch: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible,
     ExpressibleByIntegerLiteral
 {
@@ -16,8 +16,8 @@ public struct RaftEpoch: RawRepresentable, Hashable, Comparable, Sendable, Custo
     public var description: String { String(rawValue) }
 }
 
-/// The place of a record in the replicated log. The module does not know RecordFormat, whose `Offset` this
-/// is.
+/// An offset in the replicated log. Equivalent to `Offset` of RecordFormat, which this module does not
+/// import.
 public struct RaftOffset: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible,
     ExpressibleByIntegerLiteral
 {
@@ -46,8 +46,8 @@ public struct OffsetAndEpoch: Hashable, Sendable, CustomStringConvertible {
         self.epoch = epoch
     }
 
-    /// Whether a log that ends here has all that a majority can have committed, as far as a log that ends at
-    /// `other` can tell (Raft, section 5.4.1).
+    /// Raft's condition for granting a vote (section 5.4.1): compared with `other`, this log ends in a higher
+    /// epoch, or in the same epoch and is at least as long.
     public func isAtLeastAsUpToDate(as other: OffsetAndEpoch) -> Bool {
         epoch > other.epoch || (epoch == other.epoch && offset >= other.offset)
     }
@@ -55,6 +55,5 @@ public struct OffsetAndEpoch: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(offset)@\(epoch)" }
 }
 
-/// A snapshot is named by what it contains: all records below `offset`, the last of them of `epoch`
-/// (KIP-630).
+/// Identifies a snapshot by its end offset (exclusive) and the epoch of its last record (KIP-630).
 public typealias SnapshotID = OffsetAndEpoch

@@ -1,35 +1,35 @@
-// Roles and the ways between them (KIP-595, KIP-996):
+// Raft roles and their transitions (KIP-595, KIP-996):
 //
 //   from          to            when
 //   any           unattached    a higher epoch without a known leader
-//   any           follower      a higher epoch with its leader; no leader was known and now is
+//   any           follower      a higher epoch with its leader; the current epoch's leader becomes known
 //   unattached    prospective   a voter's election time-out
 //   follower      prospective   a voter's fetch time-out, or the leader refuses connections
-//   follower      unattached    an observer's fetch time-out; the leader has told that it goes
-//   prospective   candidate     a majority would vote: the next epoch begins, with the own vote
-//   prospective   follower      a majority would not, or time is up, and a leader is known
-//   prospective   unattached    the same, and none is known
-//   candidate     leader        a majority has voted
-//   candidate     prospective   time is up, or a majority has refused and a pause is over
-//   leader        resigned      told to go; no majority fetches; it is no voter and that is committed
+//   follower      unattached    an observer's fetch time-out; the leader has resigned
+//   prospective   candidate     the pre-vote is won: the node starts the next epoch and votes for itself
+//   prospective   follower      the pre-vote is lost or times out, and a leader is known
+//   prospective   unattached    the pre-vote is lost or times out, and no leader is known
+//   candidate     leader        a majority has granted its vote
+//   candidate     prospective   the election times out, or is lost and the backoff has passed
+//   leader        resigned      `resign` is called; no majority fetches; its removal is committed
 //   resigned      prospective   a voter's election time-out
 //   resigned      unattached    an observer's election time-out
 
-/// What a node is in its epoch.
+/// The role of a Raft node in its current epoch.
 public enum RaftRole: String, Hashable, Sendable {
-    /// Follows nobody: looks for the leader, and waits.
+    /// The node has no leader. It asks other nodes for one until its election time-out.
     case unattached
-    /// Asks whether it would be elected.
+    /// The node runs a pre-vote: it asks whether it would be elected, without raising the epoch.
     case prospective
-    /// Asks for votes.
+    /// The node has started a new epoch and requests votes.
     case candidate
     case leader
     case follower
-    /// Led this epoch and does so no longer.
+    /// The node was the leader of this epoch and has stepped down.
     case resigned
 }
 
-/// What became of the requests for votes.
+/// The node IDs of the voters that have granted or refused their vote in the current election or pre-vote.
 struct Ballot: Hashable, Sendable {
     var granted: Set<Int32>
     var refused: Set<Int32> = []

@@ -1,4 +1,4 @@
-/// The identity of a metadata directory: whoever comes back with another one has lost its disk (KIP-853).
+/// The ID of a metadata log directory. A node that returns with a different ID has lost its disk (KIP-853).
 public struct RaftDirectoryID: Hashable, Sendable, CustomStringConvertible {
     public let high: UInt64
     public let low: UInt64
@@ -11,10 +11,10 @@ public struct RaftDirectoryID: Hashable, Sendable, CustomStringConvertible {
     public var description: String { String(high, radix: 16) + "-" + String(low, radix: 16) }
 }
 
-/// A replica of the log: a node and its disk.
+/// Identifies a replica of the metadata log by node ID and directory ID.
 public struct ReplicaKey: Hashable, Sendable, CustomStringConvertible {
     public var id: Int32
-    /// Nil where it is not known: quorums of kraft.version 0 know their voters by number only.
+    /// Nil if unknown: with kraft.version 0, voters have only node IDs.
     public var directoryID: RaftDirectoryID?
 
     public init(id: Int32, directoryID: RaftDirectoryID? = nil) {
@@ -38,11 +38,11 @@ public struct VoterEndpoint: Hashable, Sendable {
     }
 }
 
-/// A replica that votes, as the log tells it.
+/// A member of the voter set: its identity, endpoints and supported versions.
 public struct Voter: Hashable, Sendable {
     public var key: ReplicaKey
     public var endpoints: [VoterEndpoint]
-    /// The versions of kraft.version that it can take part in.
+    /// The range of kraft.version that the voter supports.
     public var supportedVersions: ClosedRange<Int16>
 
     public init(
@@ -53,7 +53,8 @@ public struct Voter: Hashable, Sendable {
         self.supportedVersions = supportedVersions
     }
 
-    /// Whether a replica is this voter: the same node with the same disk, where the disk is known.
+    /// Whether `replica` is this voter: the node IDs are equal, and the directory IDs too if the voter has
+    /// one.
     public func matches(_ replica: ReplicaKey) -> Bool {
         key.id == replica.id && (key.directoryID == nil || key.directoryID == replica.directoryID)
     }

@@ -1,35 +1,34 @@
-/// The rules that Raft's safety rests on, one by one.
+/// The individual rules on which Raft's safety depends.
 ///
-/// A test can have a node ignore one of them and must then see the simulator catch it: a rule that can be
-/// ignored without anyone noticing is a rule that nobody tests. Only who imports `@_spi(Canaries)` gets
-/// there.
+/// A test makes a node ignore one rule and expects the simulation to detect a violation, which proves that
+/// the rule is tested. Available only with an `@_spi(Canaries)` import.
 @_spi(Canaries) public enum SafetyRule: String, CaseIterable, Sendable {
-    /// A voter gives one vote in an epoch.
+    /// A voter votes for at most one candidate in each epoch.
     case oneVotePerEpoch
-    /// A voter votes only for a log that has all that its own has.
+    /// A voter votes only for a candidate whose log is at least as up to date as its own.
     case upToDateCandidate
-    /// Whoever has lost its disk does not vote as the one it was.
+    /// A node that has lost its disk does not vote under its old directory ID.
     case diskIdentity
-    /// What has left a node rests on promises that are on stable storage.
+    /// A node sends a message only after the election state on which it depends is on stable storage.
     case promiseBeforeMessage
-    /// A fetch says that all before its offset is synced.
+    /// A follower fetches only when its log is synced, because the fetch offset acknowledges earlier records.
     case fetchFromSyncedEnd
-    /// A leader counts of its own log what is synced.
+    /// The leader counts only the synced part of its own log towards the high watermark.
     case countSyncedEnd
-    /// A report that an append is synced means nothing for what has been put in its place.
+    /// The sync of an append does not count for records that replaced the appended ones after a truncation.
     case syncedMeansThisRecord
-    /// Records of earlier epochs are committed by one of the leader's own epoch only.
+    /// Records of earlier epochs are committed only together with a record of the leader's own epoch.
     case commitOwnEpoch
-    /// A fetch counts, and is answered with records, when the logs agree up to its offset.
+    /// The leader counts a fetch and returns records only if the logs match up to the fetch offset.
     case divergenceCheck
-    /// An answer is taken once, and by who asked.
+    /// A fetch response is accepted only once, and only for the request in flight.
     case answerOnce
     /// A vote counts in the epoch in which it was given.
     case voteOfItsEpoch
     /// Voters change one at a time.
     case oneVoterChange
-    /// Voters change only when the leader has committed in its own epoch.
+    /// The leader changes the voter set only after it has committed a record of its own epoch.
     case committedBeforeVoterChange
-    /// Voters count from when they are appended, and no longer when that is cut off.
+    /// A voter set takes effect when it is appended, and is reverted when its record is truncated.
     case votersFollowTheLog
 }
