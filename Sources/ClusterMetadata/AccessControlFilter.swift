@@ -7,12 +7,12 @@ public struct AccessControlFilter: Hashable, Sendable {
     private static let matchingPattern = AccessControlCode.matchingPattern
 
     public var resourceType: Int8
-    /// Nil for any name.
+    /// The resource name to match; nil matches any name.
     public var resourceName: String?
     public var patternType: Int8
-    /// Nil for any principal.
+    /// The principal to match; nil matches any principal.
     public var principal: String?
-    /// Nil for any host.
+    /// The host to match; nil matches any host.
     public var host: String?
     public var operation: Int8
     public var permissionType: Int8
@@ -30,7 +30,7 @@ public struct AccessControlFilter: Hashable, Sendable {
         self.permissionType = permissionType
     }
 
-    /// What is wrong with the filter; nil if it is valid.
+    /// An error message if the filter has an unknown code; nil if it is valid.
     public var problem: String? {
         if resourceType != Self.any, ResourceType(rawValue: resourceType) == nil {
             return "there is no resource type \(resourceType)"

@@ -5,31 +5,31 @@ public import Security
 
 /// The access control entries of the cluster (ACLs).
 public struct AccessControlImage: Equatable, Sendable {
-    /// As they are in the log, entries of newer releases included.
+    /// The ACL records by ID, including those from newer releases that this one cannot interpret.
     private var records: [UniqueID: AccessControlEntryRecord] = [:]
-    /// The entries for decisions.
+    /// The parsed entries, which the authorizer uses to decide about requests.
     public private(set) var list = AccessControlList()
 
     public var isEmpty: Bool { records.isEmpty }
     public var count: Int { records.count }
 
-    /// The list follows from the records.
+    /// Compares only the records, because `list` is derived from them.
     public static func == (left: AccessControlImage, right: AccessControlImage) -> Bool {
         left.records == right.records
     }
 
-    /// Counts the entries for the warning that they are not enforced; nil if there are none.
+    /// The number of entries as text, for the warning that ACLs are not enforced; nil if there are none.
     public var summary: String? {
         isEmpty ? nil : count == 1 ? "1 access control entry" : "\(count) access control entries"
     }
 
-    /// Whether an entry has this ID.
+    /// Whether an access control entry with this ID exists.
     public func contains(_ id: UniqueID) -> Bool { records[id] != nil }
 
     mutating func set(_ record: AccessControlEntryRecord) {
         remove(record.id)
         records[record.id] = record
-        // An entry with an unknown type, operation or permission applies to no request that this release has.
+        // Skip an entry with an unknown type, operation or permission: it matches no request of this release.
         if let entry = AccessControlEntry(record) { list.insert(entry) }
     }
 
@@ -38,12 +38,12 @@ public struct AccessControlImage: Equatable, Sendable {
         if let entry = AccessControlEntry(record) { list.remove(entry) }
     }
 
-    /// The entries that a filter selects, by resource, in a fixed order.
+    /// The entries that match `filter`, sorted by resource in a deterministic order.
     public func matching(_ filter: AccessControlFilter) -> [AccessControlEntryRecord] {
         records.values.filter(filter.accepts).sorted { $0.order < $1.order }
     }
 
-    /// The records that make this image, in a fixed order.
+    /// Appends the records that recreate these ACLs, sorted by ID, for a snapshot.
     func appendRecords(to all: inout [MetadataRecord]) {
         all += records.values.sorted { $0.id < $1.id }.map { .accessControlEntry($0) }
     }
@@ -56,7 +56,7 @@ extension AccessControlEntryRecord {
 }
 
 extension AccessControlEntry {
-    /// Nil for a record that this release does not understand.
+    /// Parses an ACL record. Returns nil if it has values that this release does not know.
     public init?(_ record: AccessControlEntryRecord) {
         self.init(
             resourceType: record.resourceType, resourceName: record.resourceName,
@@ -64,7 +64,7 @@ extension AccessControlEntry {
             operation: record.operation, permissionType: record.permissionType)
     }
 
-    /// - Parameter id: of the new record.
+    /// Returns the metadata record that creates this entry with the given ID.
     public func record(id: UniqueID) -> AccessControlEntryRecord {
         AccessControlEntryRecord(
             id: id, resourceType: pattern.type.rawValue, resourceName: pattern.name,

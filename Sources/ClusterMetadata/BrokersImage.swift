@@ -4,7 +4,7 @@ public import RecordFormat
 
 /// Where a broker or controller listens.
 public struct NodeEndpoint: Hashable, Sendable {
-    /// Of the listener, such as `PLAINTEXT`.
+    /// The listener's name, such as `PLAINTEXT`.
     public var name: String
     public var host: String
     public var port: UInt16
@@ -19,40 +19,43 @@ public struct NodeEndpoint: Hashable, Sendable {
     }
 }
 
-/// What the metadata says about a broker.
+/// A broker's registration and state in the cluster metadata.
 public struct BrokerImage: Equatable, Sendable {
     public let id: Int32
-    /// Of the process that registered: drawn at its start.
+    /// The random ID that the broker's process chose at its start.
     public let incarnationID: UniqueID
-    /// Offset of the registration; requests of earlier incarnations carry a smaller one.
+    /// The broker epoch: the offset of the registration record. Earlier incarnations have smaller epochs.
     public let epoch: Int64
-    /// Of its last registration that was unfenced. In later ones it has neither led nor been in sync.
+    /// The epoch of the broker's latest registration that was ever unfenced. In later epochs the broker has
+    /// been neither a leader nor an in-sync replica.
     public private(set) var lastUnfencedEpoch: Int64
     public let endpoints: [NodeEndpoint]
-    /// The levels of each feature that it supports.
+    /// The range of levels that the broker supports, by feature name.
     public let features: [String: ClosedRange<Int16>]
     public let rack: String?
-    /// Not to be counted on: no leader, and not shown to clients.
+    /// Whether the broker is fenced: it leads no partitions and is not listed to clients.
     public internal(set) var isFenced: Bool {
         didSet { if !isFenced { lastUnfencedEpoch = epoch } }
     }
-    /// About to stop.
+    /// Whether the broker has begun a controlled shutdown.
     public internal(set) var isInControlledShutdown: Bool
-    /// Its log directories that work.
+    /// The broker's online log directories.
     public internal(set) var directories: [DirectoryID]
-    /// Those of its directories that take no new replicas (KIP-1066).
+    /// The broker's cordoned log directories, which accept no new replicas (KIP-1066).
     public internal(set) var cordonedDirectories: [DirectoryID]
 
-    /// Where new replicas go: the one directory that takes them, otherwise left for it to choose.
+    /// The log directory for new replicas if exactly one is not cordoned. Otherwise `.unassigned`, and the
+    /// broker chooses.
     public var defaultDirectory: DirectoryID {
         let open = directories.filter { !cordonedDirectories.contains($0) }
         return open.count == 1 ? open[0] : .unassigned
     }
 
-    /// Whether it may lead partitions and be in sync.
+    /// Whether the broker may be a leader or an in-sync replica: it is neither fenced nor shutting down.
     public var isActive: Bool { !isFenced && !isInControlledShutdown }
 
-    /// Whether log directories that were in use in this epoch have seen all that the broker has acknowledged.
+    /// Whether the broker has stayed fenced in all registrations after `epoch`. If so, the log directories
+    /// that it used in `epoch` have received every write that it has acknowledged.
     public func hasAcknowledgedNothing(after epoch: Int64) -> Bool {
         (lastUnfencedEpoch...self.epoch).contains(epoch)
     }
@@ -80,7 +83,7 @@ public struct BrokerImage: Equatable, Sendable {
         cordonedDirectories = record.cordonedLogDirs ?? []
     }
 
-    /// The record that makes this image.
+    /// The registration record that recreates this broker in a snapshot.
     func record(_ version: MetadataVersion) -> RegisterBrokerRecord {
         var record = RegisterBrokerRecord(
             brokerID: id, incarnationID: incarnationID, brokerEpoch: epoch,
@@ -109,9 +112,9 @@ public struct BrokersImage: Equatable, Sendable {
 
     public var count: Int { brokers.count }
     public subscript(id: Int32) -> BrokerImage? { brokers[id] }
-    /// By node ID.
+    /// All brokers, sorted by node ID.
     public var sorted: [BrokerImage] { brokers.values.sorted { $0.id < $1.id } }
-    /// Those that clients are told about, by node ID.
+    /// The unfenced brokers, which are listed to clients, sorted by node ID.
     public var unfenced: [BrokerImage] { sorted.filter { !$0.isFenced } }
 
     mutating func set(_ record: RegisterBrokerRecord) { brokers[record.brokerID] = BrokerImage(record) }
@@ -128,7 +131,7 @@ public struct BrokersImage: Equatable, Sendable {
 
     mutating func change(_ record: BrokerRegistrationChangeRecord) throws(MetadataImageError) {
         let place = try place(of: record.brokerID, epoch: record.brokerEpoch)
-        // -1 lifts the fence, 1 sets it, 0 says nothing.
+        // In the record, -1 unfences the broker, 1 fences it, and 0 means no change.
         if record.fenced != 0 { brokers.values[place].isFenced = record.fenced > 0 }
         if record.inControlledShutdown > 0 { brokers.values[place].isInControlledShutdown = true }
         if !record.logDirs.isEmpty { brokers.values[place].directories = record.logDirs }

@@ -1,13 +1,14 @@
 internal import Base
 public import KafkaProtocol
 
-/// Whom a quota is for: a user, a client ID, both, or an address. Nil as a name stands for the default.
+/// The entity that a quota applies to: a user, a client ID, both, or an IP address. A nil name means the
+/// default entity.
 public struct ClientQuotaEntity: Hashable, Sendable, CustomStringConvertible {
-    /// One of the things that together name the entity.
+    /// One component of a quota entity: a type and a name.
     public struct Part: Hashable, Sendable {
-        /// `user`, `client-id` or `ip`.
+        /// The component's type: `user`, `client-id` or `ip`.
         public let type: String
-        /// Nil: whoever has no quota of its own.
+        /// The name; nil for the default, which applies to all names without a quota of their own.
         public let name: String?
 
         public init(type: String, name: String?) {
@@ -20,7 +21,7 @@ public struct ClientQuotaEntity: Hashable, Sendable, CustomStringConvertible {
     public static let clientID = "client-id"
     public static let address = "ip"
 
-    /// By type.
+    /// The entity's components, sorted by type.
     public let parts: [Part]
 
     public init(_ parts: [Part]) { self.parts = parts.sorted { $0.type < $1.type } }
@@ -29,7 +30,7 @@ public struct ClientQuotaEntity: Hashable, Sendable, CustomStringConvertible {
         self.init([Part(type: Self.user, name: user), Part(type: Self.clientID, name: clientID)])
     }
 
-    /// Nil when no part is of that type.
+    /// Returns the component of this type, or nil if the entity has none.
     public func part(_ type: String) -> Part? { parts.first { $0.type == type } }
 
     public var description: String {
@@ -37,18 +38,18 @@ public struct ClientQuotaEntity: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Which entities a description of quotas is about (KIP-546).
+/// The filter of a DescribeClientQuotas request, which selects quota entities (KIP-546).
 public struct ClientQuotaFilter: Hashable, Sendable {
-    /// Which names a component takes.
+    /// The entity names that a filter component matches.
     public enum Match: Hashable, Sendable {
         case exactly(String)
-        /// The default entity of the type.
+        /// Matches only the default entity of the type.
         case defaultName
-        /// Any name, and the default.
+        /// Matches every name, and the default entity.
         case any
     }
 
-    /// What one part of an entity must be.
+    /// A condition on one component of an entity: its type and the names that match.
     public struct Component: Hashable, Sendable {
         public let type: String
         public let match: Match
@@ -60,7 +61,7 @@ public struct ClientQuotaFilter: Hashable, Sendable {
     }
 
     public var components: [Component]
-    /// Entities with parts of other types are left out.
+    /// If true, entities with components of types that the filter does not list are excluded.
     public var isStrict: Bool
 
     public init(components: [Component], isStrict: Bool) {
@@ -85,7 +86,7 @@ public struct ClientQuotaFilter: Hashable, Sendable {
 public struct ClientQuotasImage: Equatable, Sendable {
     private var quotas: [ClientQuotaEntity: [String: Double]] = [:]
 
-    /// Without any quota.
+    /// Creates an image without quotas.
     public init() {}
 
     public var isEmpty: Bool { quotas.isEmpty }
@@ -93,10 +94,10 @@ public struct ClientQuotasImage: Equatable, Sendable {
     /// The quotas of an entity by their keys, such as `producer_byte_rate`.
     public subscript(entity: ClientQuotaEntity) -> [String: Double] { quotas[entity] ?? [:] }
 
-    /// All entities that have quotas, in no order.
+    /// All entities with their quotas, in no particular order.
     public var all: some Collection<(key: ClientQuotaEntity, value: [String: Double])> & Sendable { quotas }
 
-    /// What a filter selects, in a fixed order.
+    /// The entities that match `filter`, with their quotas, in a deterministic order.
     public func matching(_ filter: ClientQuotaFilter) -> [(ClientQuotaEntity, [String: Double])] {
         quotas.filter { filter.accepts($0.key) }.map { ($0.key, $0.value) }
             .sorted { $0.0.description < $1.0.description }
@@ -110,7 +111,7 @@ public struct ClientQuotasImage: Equatable, Sendable {
         return entity
     }
 
-    /// The records that make this image, in a fixed order.
+    /// Appends the records that recreate these quotas, in a deterministic order, for a snapshot.
     func appendRecords(to records: inout [MetadataRecord]) {
         for (entity, values) in quotas.sorted(by: { $0.key.description < $1.key.description }) {
             for (key, value) in values.sorted(by: { $0.key < $1.key }) {
@@ -121,7 +122,7 @@ public struct ClientQuotasImage: Equatable, Sendable {
 }
 
 extension ClientQuotaEntity {
-    /// The record that sets a quota, or, with nil, removes it.
+    /// Returns the record that sets a quota of this entity, or removes it if `value` is nil.
     public func record(_ key: String, _ value: Double?) -> ClientQuotaRecord {
         ClientQuotaRecord(
             entity: parts.map { ClientQuotaRecord.EntityData(entityType: $0.type, entityName: $0.name) },

@@ -1,17 +1,17 @@
-/// What the nodes of a cluster agree on by levels (KIP-584): features that this release knows.
+/// The versioned cluster features (KIP-584) that this release knows.
 public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
-    /// How the quorum names its voters: by number, or by number and disk (KIP-853). Kept by the quorum
-    /// itself, not as a record of the metadata.
+    /// Whether voters are identified by node ID (0), or by node ID and directory ID (1; KIP-853). Stored in
+    /// Raft's control records, not in a metadata record.
     case kraftVersion = "kraft.version"
-    /// How the metadata is written.
+    /// The version that determines which metadata records and fields are written.
     case metadataVersion = "metadata.version"
-    /// Which protocol clients use for transactions: 2 has an epoch of its own for each (KIP-890).
+    /// The transaction protocol of clients. Level 2 bumps the producer epoch with each transaction (KIP-890).
     case transactionVersion = "transaction.version"
-    /// Whether partitions know which replicas have all committed records though they are not in sync
-    /// (KIP-966). Needs `MetadataVersion.withEligibleLeaders`.
+    /// Whether partitions track eligible leader replicas: replicas outside the ISR that have all committed
+    /// records (KIP-966). Needs `MetadataVersion.withEligibleLeaders`.
     case eligibleLeaderReplicasVersion = "eligible.leader.replicas.version"
 
-    /// The levels that there are; 0 stands for off.
+    /// The levels of the feature that this release supports. Level 0 means disabled.
     public var levels: ClosedRange<Int16> {
         switch self {
         case .kraftVersion: 0...1
@@ -21,24 +21,25 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// What a broker of this release says of itself.
+    /// The supported levels by feature name, as a broker of this release advertises them.
     public static let supported = Dictionary(uniqueKeysWithValues: allCases.map { ($0.rawValue, $0.levels) })
 
-    /// The metadata version that a level depends on (`FeatureVersion.dependencies`); nil: any will do.
+    /// The lowest metadata version that `level` requires (Kafka's FeatureVersion.dependencies); nil if it has
+    /// no such requirement.
     public func requiredMetadataVersion(for level: Int16) -> MetadataVersion? {
         self == .eligibleLeaderReplicasVersion && level > 0 ? .withEligibleLeaders : nil
     }
 }
 
-/// The feature levels that a new cluster begins with. A broker refuses to start when it does not know the
-/// level of a feature, so they decide which releases of Kafka can open the cluster's directories.
+/// The feature levels of a new cluster. A broker refuses to start if it does not know a feature's level, so
+/// these levels determine which releases of Kafka can open the cluster's directories.
 public enum InitialFeatures: Sendable, CaseIterable {
-    /// The default: eligible leader replicas, and an epoch for each transaction.
+    /// The default: Kafka 4.0's levels, with eligible leader replicas and transaction version 2.
     case kafka40
-    /// Neither of them.
+    /// Kafka 3.9's levels, without eligible leader replicas and transaction version 2.
     case kafka39
 
-    /// By the names of the features that are on.
+    /// The levels of the enabled features, by feature name.
     public var levels: [String: Int16] {
         switch self {
         case .kafka39: [MetadataVersion.featureName: MetadataVersion.standard.rawValue]
@@ -53,12 +54,13 @@ public enum InitialFeatures: Sendable, CaseIterable {
 }
 
 extension MetadataImage {
-    /// The level that a feature is at; 0 where it is off.
+    /// The cluster's current level of a feature; 0 if it is disabled.
     public func level(of feature: ClusterFeature) -> Int16 {
         feature == .metadataVersion ? metadataVersion.rawValue : features[feature.rawValue] ?? 0
     }
 
-    /// Whether changes of partitions say which replicas may lead though they are not in sync (KIP-966).
+    /// Whether the cluster tracks eligible leader replicas, which may be elected although they are not in the
+    /// ISR (KIP-966).
     public var tracksEligibleLeaders: Bool {
         metadataVersion >= .withEligibleLeaders && level(of: .eligibleLeaderReplicasVersion) > 0
     }

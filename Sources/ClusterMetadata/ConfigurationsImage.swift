@@ -1,7 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 
-/// What a configuration is of; raw values are the protocol's.
+/// The type of resource that a configuration belongs to. The raw values are those of the Kafka protocol.
 public enum ConfigurationResourceType: Int8, Hashable, Sendable, CaseIterable {
     case topic = 2
     case broker = 4
@@ -10,7 +10,8 @@ public enum ConfigurationResourceType: Int8, Hashable, Sendable, CaseIterable {
     case group = 32
 }
 
-/// Something that has a configuration. A broker's name is its node ID, the empty name stands for all brokers.
+/// A resource with a configuration, such as a topic or a broker. A broker's name is its node ID; the empty
+/// name means the default for all brokers.
 public struct ConfigurationResource: Hashable, Sendable, CustomStringConvertible {
     public let type: ConfigurationResourceType
     public let name: String
@@ -26,7 +27,7 @@ public struct ConfigurationResource: Hashable, Sendable, CustomStringConvertible
     public static func broker(_ id: Int32) -> ConfigurationResource {
         ConfigurationResource(.broker, String(id))
     }
-    /// What holds for all brokers.
+    /// The cluster-wide default settings of brokers.
     public static let allBrokers = ConfigurationResource(.broker, "")
 
     public var description: String { "\(type) \(name.isEmpty ? "(default)" : name)" }
@@ -35,7 +36,7 @@ public struct ConfigurationResource: Hashable, Sendable, CustomStringConvertible
 /// The settings that differ from their defaults, by resource.
 public struct ConfigurationsImage: Equatable, Sendable {
     private var values: [ConfigurationResource: [String: String]] = [:]
-    /// Records of resources that are not known here, so that a snapshot keeps them.
+    /// The settings of resource types that this release does not know, kept so that snapshots preserve them.
     private var foreign: [ForeignResource: [String: String]] = [:]
 
     private struct ForeignResource: Hashable {
@@ -46,10 +47,11 @@ public struct ConfigurationsImage: Equatable, Sendable {
     /// The settings of a resource; empty for one that has none.
     public subscript(resource: ConfigurationResource) -> [String: String] { values[resource] ?? [:] }
 
-    /// Resources that have settings, in no order.
+    /// The resources that have settings, in no particular order.
     public var resources: some Collection<ConfigurationResource> & Sendable { values.keys }
 
-    /// - Returns: the resource, nil for one that is not known here.
+    /// Sets or removes one setting.
+    /// - Returns: the changed resource; nil if this release does not know its type.
     mutating func set(_ record: ConfigRecord) -> ConfigurationResource? {
         guard let type = ConfigurationResourceType(rawValue: record.resourceType) else {
             let resource = ForeignResource(type: record.resourceType, name: record.resourceName)
@@ -64,15 +66,15 @@ public struct ConfigurationsImage: Equatable, Sendable {
         return resource
     }
 
-    /// Earlier releases accepted the Kelvin sign for the K in a topic's name and stored it. No other
-    /// character is equivalent to one that such a name may have.
+    /// Replaces the Kelvin sign (U+212A) with K in a stored topic name. Earlier releases accepted it as equal
+    /// to K; it is the only character that Unicode treats as equivalent to one allowed in topic names.
     private static func topicName(_ stored: String) -> String {
         String(String.UnicodeScalarView(stored.unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }))
     }
 
     mutating func remove(_ resource: ConfigurationResource) { values[resource] = nil }
 
-    /// The records that make this image, in a fixed order.
+    /// Appends the records that recreate these settings, in a deterministic order, for a snapshot.
     func appendRecords(to records: inout [MetadataRecord]) {
         var all = values.map { ($0.key.type.rawValue, $0.key.name, $0.value) }
         all += foreign.map { ($0.key.type, $0.key.name, $0.value) }

@@ -1,8 +1,9 @@
 public import RecordFormat
 
-/// Where the log of a replica ends. Of two logs, the greater one has all committed records of the other.
+/// The end of a replica's log, ordered by epoch and then by offset. Of two logs, the one with the greater end
+/// has all committed records of the other.
 public struct LogEnd: Hashable, Comparable, Sendable {
-    /// Of the last record.
+    /// The leader epoch of the last record.
     public let epoch: LeaderEpoch
     public let offset: Offset
 
@@ -16,11 +17,12 @@ public struct LogEnd: Hashable, Comparable, Sendable {
     }
 }
 
-/// An eligible leader whose broker has crashed since it was in sync. It has all committed records unless its
-/// disk has lost some that were synced, which only a comparison with another replica shows.
+/// An eligible leader replica whose broker has crashed since it was in the ISR. It has all committed records
+/// unless its disk lost synced data, which only a comparison with another replica can reveal.
 public struct CrashedReplica: Hashable, Sendable {
     public let nodeID: Int32
-    /// Nil until the broker has reported it, and while the partition has a leader.
+    /// The end of the replica's log. Nil until the broker has reported it, and while the partition has a
+    /// leader.
     public var logEnd: LogEnd?
 
     public init(nodeID: Int32, logEnd: LogEnd? = nil) {

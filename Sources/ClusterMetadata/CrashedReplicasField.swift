@@ -1,8 +1,8 @@
 public import KafkaProtocol
 internal import RecordFormat
 
-/// A tagged field of dmq's own in PartitionRecord and PartitionChangeRecord, which Kafka skips. For each
-/// crashed replica, big endian:
+/// A dmq-specific tagged field in PartitionRecord and PartitionChangeRecord that lists crashed replicas.
+/// Kafka skips it. For each replica it contains, big endian:
 ///
 ///     bytes  content
 ///     4      node ID
@@ -11,7 +11,7 @@ internal import RecordFormat
 public enum CrashedReplicasField {
     private static let tag: UInt32 = 10_000
 
-    /// The field that lists these replicas, in place of those listed before.
+    /// Encodes the list of crashed replicas, which replaces the partition's previous list.
     public static func make(_ replicas: [CrashedReplica]) -> UnknownTaggedField {
         var writer = ByteWriter()
         for replica in replicas {
@@ -22,7 +22,7 @@ public enum CrashedReplicasField {
         return UnknownTaggedField(tag: tag, bytes: writer.bytes)
     }
 
-    /// Nil without the field.
+    /// Decodes the crashed replicas from a record's tagged fields; nil if the field is absent.
     static func read(_ fields: [UnknownTaggedField]) -> [CrashedReplica]? {
         guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
         var reader = ByteReader(bytes.span.bytes)

@@ -7,9 +7,9 @@ internal import Security
 public struct CredentialsImage: Equatable, Sendable {
     var delegationTokens: NameDictionary<DelegationTokenRecord> = [:]
     private var scramCredentials: [ScramName: UserScramCredentialRecord] = [:]
-    /// How many credentials have each shape.
+    /// The number of credentials with each combination of mechanism, iterations and salt length.
     private var shapes: [ScramShape: Int] = [:]
-    /// The first in the order of names; nil if there are none.
+    /// The user and mechanism that sort first, the source of `sharedSecret`; nil without credentials.
     private var firstName: ScramName?
 
     private struct ScramName: Hashable, Comparable {
@@ -21,7 +21,7 @@ public struct CredentialsImage: Equatable, Sendable {
         }
     }
 
-    /// What a client sees of a credential that is not its own.
+    /// The parameters of a SCRAM credential that a client can observe without knowing the password.
     public struct ScramShape: Hashable, Sendable {
         public let mechanism: Int8
         public let iterations: Int32
@@ -39,13 +39,13 @@ public struct CredentialsImage: Equatable, Sendable {
     public var isEmpty: Bool { delegationTokens.isEmpty && scramCredentials.isEmpty }
 
     public var delegationTokenCount: Int { delegationTokens.count }
-    /// In no order.
+    /// All delegation tokens, in no particular order.
     public var allDelegationTokens: some Collection<DelegationTokenRecord> { delegationTokens.values }
     public var hasScramCredentials: Bool { !scramCredentials.isEmpty }
     /// Users with SCRAM credentials, sorted.
     public var userNames: [String] { NameSet(scramCredentials.keys.map(\.user)).sorted() }
 
-    /// Nil if no token has this ID.
+    /// Returns the delegation token with this ID, or nil if there is none.
     public func delegationToken(_ id: String) -> DelegationTokenRecord? { delegationTokens[id] }
 
     /// The SCRAM mechanisms of a user with their numbers of iterations, in the order of the mechanisms.
@@ -60,7 +60,8 @@ public struct CredentialsImage: Equatable, Sendable {
         scramCredentials[ScramName(user: user, mechanism: mechanism)]
     }
 
-    /// The shape that most credentials have, of one mechanism or of all: unknown users should look like it.
+    /// The most common parameters of SCRAM credentials, for one mechanism or for all. Decoy credentials for
+    /// unknown users copy them, so that a client cannot tell whether a user exists.
     public func commonScramShape(_ mechanism: Int8? = nil) -> ScramShape? {
         shapes.filter { mechanism == nil || $0.key.mechanism == mechanism }.max {
             ($0.value, $0.key.iterations, $0.key.saltByteCount, $0.key.mechanism)
@@ -68,11 +69,12 @@ public struct CredentialsImage: Equatable, Sendable {
         }?.key
     }
 
-    /// Bytes that all nodes know and no client does, and that rarely change: the server key of the first
-    /// user. Nil if there are no users.
+    /// A secret for deriving decoy credentials: the SCRAM server key of the first user. All nodes know it,
+    /// clients do not, and it rarely changes. Nil if there are no users.
     public var sharedSecret: [UInt8]? { firstName.flatMap { scramCredentials[$0]?.serverKey } }
 
-    /// Counts tokens for the warning that they are not used: `1 delegation token`. Nil if there are none.
+    /// The number of tokens as text (`1 delegation token`), for the warning that they are not used. Nil if
+    /// there are none.
     public var summary: String? {
         let count = delegationTokenCount
         return count == 0 ? nil : count == 1 ? "1 delegation token" : "\(count) delegation tokens"
@@ -93,8 +95,8 @@ public struct CredentialsImage: Equatable, Sendable {
         if name == firstName { firstName = scramCredentials.keys.min() }
     }
 
-    /// The controller removes only credentials that exist. Earlier releases also found them by an equivalent
-    /// spelling, and a user that was removed like this must not come back when their log is replayed.
+    /// The credential that a removal record refers to. Earlier releases also accepted a Unicode-equivalent
+    /// spelling of the user name, and a user removed that way must stay removed when the log is replayed.
     private func removedName(_ record: RemoveUserScramCredentialRecord) -> ScramName? {
         let name = ScramName(user: record.name, mechanism: record.mechanism)
         if scramCredentials[name] != nil { return name }
@@ -108,14 +110,14 @@ public struct CredentialsImage: Equatable, Sendable {
         shapes[shape] = count > 0 ? count : nil
     }
 
-    /// The records that make this image, in a fixed order.
+    /// The records that recreate these credentials and tokens, in a deterministic order.
     public var records: [MetadataRecord] {
         var result: [MetadataRecord] = []
         appendRecords(to: &result)
         return result
     }
 
-    /// Appends these records.
+    /// Appends the records that recreate these credentials and tokens, for a snapshot.
     func appendRecords(to records: inout [MetadataRecord]) {
         records += scramCredentials.sorted { $0.key < $1.key }.map { .userScramCredential($0.value) }
         records += delegationTokens.values.sorted { $0.tokenID < $1.tokenID }.map { .delegationToken($0) }

@@ -18,18 +18,18 @@ public enum MetadataBatchError: Error, Hashable, Sendable, CustomStringConvertib
     }
 }
 
-/// A record of the metadata log, or one that the quorum wrote about itself.
+/// An entry of the metadata log: a metadata record, or a control record written by Raft.
 public enum MetadataEntry: Equatable, Sendable {
     case record(MetadataRecord)
     case control(ControlRecord)
 }
 
-/// Record batches of the metadata log: what is in one counts as a whole or not at all.
+/// Encodes and decodes record batches of the metadata log. The records of one batch take effect atomically.
 public enum MetadataBatch {
-    /// The most that a batch may take: what a reader needs memory for at once.
+    /// The maximum size of a batch, which bounds the memory that a reader needs.
     public static let maximumByteCount = 8 << 20
 
-    /// A batch of metadata records. Offsets and epoch are the given ones; a log puts its own in their place.
+    /// Encodes metadata records as one batch. A log overwrites the base offset and epoch when it appends it.
     public static func encode(
         _ records: [MetadataRecord], version: MetadataVersion, timestamp: Timestamp,
         baseOffset: Offset = .zero, leaderEpoch: LeaderEpoch = .none
@@ -42,7 +42,7 @@ public enum MetadataBatch {
         return finish(builder)
     }
 
-    /// A batch of control records.
+    /// Encodes control records as one batch.
     public static func encode(
         control records: [ControlRecord], timestamp: Timestamp, baseOffset: Offset = .zero,
         leaderEpoch: LeaderEpoch = .none

@@ -1,8 +1,8 @@
 internal import RecordFormat
 
 extension MetadataDelta {
-    /// What differs between two images of one cluster: for whoever was given a snapshot instead of the
-    /// records in between.
+    /// Computes the difference between two images of one cluster, for a node that loaded a snapshot instead
+    /// of the records in between.
     public init(from before: MetadataImage, to after: MetadataImage) {
         self.init()
         for topic in before.topics.all where after.topics[topic.id] == nil { noteDeleted(topic) }
@@ -16,7 +16,7 @@ extension MetadataDelta {
         }
         let resources = Set(before.configurations.resources).union(after.configurations.resources)
         for resource in resources where before.configurations[resource] != after.configurations[resource] {
-            // Those of a topic that is gone went with it, and nobody looks at them.
+            // Skip the settings of a deleted topic: they were removed with it, and its deletion is reported.
             if resource.type == .topic, after.topics[resource.name] == nil { continue }
             noteConfiguration(resource)
         }

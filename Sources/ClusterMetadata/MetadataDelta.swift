@@ -1,29 +1,29 @@
 public import RecordFormat
 
-/// What changed between two offsets of the metadata log, so that whoever follows it looks only at that.
-/// The new state is in the image.
+/// Lists what changed between two offsets of the metadata log, so that components need not scan the whole
+/// image. The new values are in the image.
 public struct MetadataDelta: Equatable, Sendable {
-    /// What changed about a topic that there is now.
+    /// The changes to a topic that still exists.
     public struct TopicChange: Equatable, Sendable {
-        /// Whether the topic was made in between.
+        /// Whether the topic was created within this delta.
         public internal(set) var isNew = false
-        /// Numbers of partitions that are new or changed.
+        /// The indexes of the partitions that are new or changed.
         public internal(set) var partitions: Set<Int32> = []
     }
 
-    /// A topic that was deleted in between.
+    /// A topic that was deleted within this delta.
     public struct DeletedTopic: Equatable, Sendable {
         public let name: String
         public let partitionCount: Int
     }
 
-    /// Topics that there are now and that are new, or have new or changed partitions.
+    /// The existing topics that are new, or have new or changed partitions.
     public private(set) var topics: [TopicID: TopicChange] = [:]
-    /// Topics that there were before and are no more. One of the same name may be new.
+    /// The deleted topics. A new topic with the same name and another ID may be in `topics`.
     public private(set) var deletedTopics: [TopicID: DeletedTopic] = [:]
     public private(set) var configurations: Set<ConfigurationResource> = []
     public private(set) var clientQuotas: Set<ClientQuotaEntity> = []
-    /// Brokers that registered, went, or changed.
+    /// The IDs of the brokers that registered, unregistered or changed.
     public internal(set) var changedBrokers: Set<Int32> = []
     public internal(set) var changedFeatures: Set<String> = []
     public internal(set) var changesProducerIDs = false
@@ -44,7 +44,7 @@ public struct MetadataDelta: Equatable, Sendable {
     mutating func noteDeleted(_ topic: TopicImage) {
         let change = topics.removeValue(forKey: topic.id)
         configurations.remove(.topic(topic.name))
-        // Nobody has seen one that came and went.
+        // A topic that was created and deleted within this delta is not reported at all.
         if change?.isNew ?? false { return }
         deletedTopics[topic.id] = DeletedTopic(
             name: topic.name, partitionCount: topic.partitions.count)

@@ -1,11 +1,11 @@
-/// Brokers that take no new replicas (KIP-1066).
+/// Cordoned brokers, which accept no new replicas (KIP-1066).
 extension MetadataImage {
-    /// The setting that says which log directories take none, and its value for all of them.
+    /// The setting that lists cordoned log directories. The value `*` means all directories.
     private static let cordonSetting = "cordoned.log.dirs"
     private static let allDirectories = "*"
 
-    /// Whether a broker takes no new replicas at all: the settings say so of it as a whole, which holds in
-    /// each metadata version, or it has told so of each of its directories.
+    /// Whether a broker accepts no new replicas at all: either `cordoned.log.dirs` is `*`, which works in
+    /// every metadata version, or the broker has reported all of its directories as cordoned.
     public func isCordoned(_ broker: BrokerImage) -> Bool {
         let setting =
             configurations[.broker(broker.id)][Self.cordonSetting]
@@ -15,6 +15,6 @@ extension MetadataImage {
             && broker.directories.allSatisfy { broker.cordonedDirectories.contains($0) }
     }
 
-    /// The brokers that new replicas may go to, by node ID.
+    /// The brokers that are not cordoned and so can get new replicas, sorted by node ID.
     public var openBrokers: [BrokerImage] { brokers.sorted.filter { !isCordoned($0) } }
 }

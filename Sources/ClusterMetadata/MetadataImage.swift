@@ -2,7 +2,8 @@ internal import Base
 internal import KafkaProtocol
 public import RecordFormat
 
-/// Why a record cannot follow those before it: the log is damaged, or was written by something else.
+/// The reason why a record cannot be applied to the metadata image: the log is damaged, or was written by
+/// incompatible software.
 public enum MetadataImageError: Error, Hashable, Sendable, CustomStringConvertible {
     case topicExists(String, TopicID)
     case unknownTopic(TopicID)
@@ -39,8 +40,8 @@ public enum MetadataImageError: Error, Hashable, Sendable, CustomStringConvertib
     }
 }
 
-/// The cluster's metadata: what the records of the metadata log add up to. A value; each lane keeps its own
-/// and applies the committed records to it in place.
+/// The cluster's metadata: the result of applying the records of the metadata log in order. Each lane (event
+/// loop thread) keeps its own copy and applies committed records to it in place.
 public struct MetadataImage: Equatable, Sendable {
     public private(set) var topics = TopicsImage()
     public private(set) var brokers = BrokersImage()
@@ -48,37 +49,37 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var clientQuotas = ClientQuotasImage()
     public private(set) var credentials = CredentialsImage()
     public private(set) var accessControl = AccessControlImage()
-    /// Sessions, leases and keys of users.
+    /// The sessions, leases and keys of the coordination service for applications.
     public private(set) var coordination = CoordinationImage()
-    /// The level of each feature that is on, `metadata.version` among them.
+    /// The level of each enabled feature, including `metadata.version`.
     public private(set) var features: [String: Int16] = [:]
-    /// The first producer ID that no broker has been given.
+    /// The first producer ID that has not been allocated to any broker.
     public private(set) var nextProducerID = ProducerID(0)
     private var controllers: [Int32: RegisterControllerRecord] = [:]
     private var producerIDs: ProducerIDsRecord?
 
     public init() {}
 
-    /// What is written; `standard` until a record says otherwise.
+    /// The cluster's `metadata.version`; `standard` if no record has set it.
     public var metadataVersion: MetadataVersion {
         features[MetadataVersion.featureName].map { MetadataVersion($0) } ?? .standard
     }
 
-    /// Whether Kafka has run the cluster: its controllers register themselves since 3.7, and those of dmq do
-    /// not.
+    /// Whether Kafka has run this cluster before. Kafka's controllers register themselves since 3.7 and those
+    /// of dmq do not, and dmq creates no cluster with a metadata version below `standard`.
     public var isAdoptedFromKafka: Bool { !controllers.isEmpty || metadataVersion < .standard }
 
     /// Whether no record has been applied.
     public var isEmpty: Bool { self == MetadataImage() }
 
-    /// Takes over a record, in place.
+    /// Applies a record to the image in place.
     public mutating func apply(_ record: MetadataRecord) throws(MetadataImageError) {
         var delta = MetadataDelta()
         try apply(record, noting: &delta)
     }
 
-    /// Takes over a record, in place, and notes in `delta` what it changed. After an error the image is what
-    /// it was before.
+    /// Applies a record to the image in place, and adds its changes to `delta`. After an error the image is
+    /// unchanged.
     public mutating func apply(
         _ record: MetadataRecord, noting delta: inout MetadataDelta
     ) throws(MetadataImageError) {
@@ -180,16 +181,16 @@ public struct MetadataImage: Equatable, Sendable {
         }
     }
 
-    // MARK: Back to records
+    // MARK: Conversion to records
 
-    /// Calls `body` with the records that make this image from an empty one, in a fixed order, topic by
-    /// topic, so that not all of them have to be in memory at once.
+    /// Calls `body` with the records that recreate this image from an empty one, in a deterministic order.
+    /// The records come in groups, one for each topic, so that they need not all be in memory at once.
     public func forEachRecordGroup<Failure: Error>(
         _ body: ([MetadataRecord]) throws(Failure) -> Void
     ) throws(Failure) {
         let version = metadataVersion
         var records: [MetadataRecord] = []
-        // The version first: it says how the others are to be read.
+        // Write metadata.version first, because it determines how the other records are read.
         let names = features.sorted {
             ($0.key == MetadataVersion.featureName ? "" : $0.key)
                 < ($1.key == MetadataVersion.featureName ? "" : $1.key)
@@ -219,7 +220,7 @@ public struct MetadataImage: Equatable, Sendable {
         try body(records)
     }
 
-    /// All records that make this image from an empty one.
+    /// All records that recreate this image from an empty one.
     public func records() -> [MetadataRecord] {
         var all: [MetadataRecord] = []
         forEachRecordGroup { all += $0 }

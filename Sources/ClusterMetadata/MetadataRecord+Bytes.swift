@@ -6,25 +6,25 @@
 //   version        unsigned varint: the version of that message
 //   message        flexible encoding, to the end of the value
 //
-// The CRC of the batch covers it. It is valid when the frame version, the type and the version are known and
-// the message ends where the value does. Control records, which have a key, are no such records.
+// The CRC of the batch covers the value. A value is valid if its frame version, type and version are known
+// and the message fills it exactly. Control records have a key, and do not use this format.
 
 internal import Base
 public import KafkaProtocol
 public import RecordFormat
 
-/// Why the value of a record of the metadata log cannot be understood, or a record not be written.
+/// The reason why a metadata record cannot be decoded or encoded.
 public enum MetadataRecordError: Error, Hashable, Sendable, CustomStringConvertible {
     case missingValue
-    /// The numbers before the message end early or are no numbers.
+    /// The varints before the message (frame version, type, version) are truncated or invalid.
     case malformedFrame(ByteReaderError)
     case unknownFrameVersion(UInt32)
-    /// A record that a newer release wrote; passing over it could lose metadata.
+    /// A record type from a newer release. It is an error because skipping it could lose metadata.
     case unknownType(UInt32)
     case unknownVersion(MetadataRecordType, version: UInt32)
     case malformedMessage(MetadataRecordType, ProtocolError)
 
-    /// Nothing is wrong with the disk.
+    /// The advice in errors about unknown types and versions, which do not indicate a damaged disk.
     private static let remedy =
         "a newer release of dmq or Kafka wrote it, so upgrade this node to a release that knows it"
 
@@ -45,7 +45,7 @@ public enum MetadataRecordError: Error, Hashable, Sendable, CustomStringConverti
 extension MetadataRecord {
     static let frameVersion: UInt32 = 1
 
-    /// Reads the value of a record of the metadata log that is no control record.
+    /// Decodes the value of a record of the metadata log. Not for control records.
     public init(decoding value: RawSpan?) throws(MetadataRecordError) {
         guard let value else { throw .missingValue }
         var reader = ByteReader(value)
@@ -119,9 +119,9 @@ extension MetadataRecord {
         try Body(decoding: bytes, version: version, from: start)
     }
 
-    /// The value's bytes, with the version of the message that `metadataVersion` has.
+    /// Encodes the record's value, in the message version that `metadataVersion` prescribes.
     ///
-    /// - Throws: when that version cannot carry a field of the record.
+    /// - Throws: if that message version cannot represent a field of the record.
     public func encoded(_ metadataVersion: MetadataVersion) throws(MetadataRecordError) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         let version = metadataVersion.version(of: self)

@@ -31,7 +31,7 @@ public enum MetadataRecord: Equatable, Sendable {
     case unregisterController(UnregisterControllerRecord)
 }
 
-/// What a record is, by the number that stands before it.
+/// The type of a metadata record. The raw value is the number that precedes the message in the log.
 public enum MetadataRecordType: Int16, Hashable, Sendable, CaseIterable {
     case registerBroker = 0
     case unregisterBroker = 1
@@ -95,7 +95,7 @@ extension MetadataRecord {
         }
     }
 
-    /// The record's own message.
+    /// The protocol message that this record wraps.
     public var message: any Message {
         switch self {
         case .registerBroker(let message): message

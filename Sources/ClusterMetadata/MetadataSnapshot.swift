@@ -1,20 +1,20 @@
-// A snapshot of the metadata log (KIP-630): the file `<20-digit end offset>-<10-digit epoch>.checkpoint` in
-// the log's directory. Record batches one after the other, as in a log, with base offsets from 0:
+// A snapshot of the metadata log (KIP-630) is the file `<20-digit end offset>-<10-digit epoch>.checkpoint` in
+// the log's directory. It is a sequence of record batches, as in a log, with base offsets from 0:
 //
 //   batch   content
-//   first   control records SnapshotHeader: the time of the last record that the snapshot stands for; and,
-//           where the voters are in the log (KIP-853), KRaftVersion and KRaftVoters
-//   others  the records that make the image
-//   last    control record SnapshotFooter: without it the snapshot is not whole
+//   first   control records: SnapshotHeader, with the timestamp of the last record that the snapshot covers;
+//           KRaftVersion and KRaftVoters if the voter set is stored in the log (KIP-853)
+//   others  the records that recreate the image
+//   last    control record SnapshotFooter; without it the snapshot is incomplete
 //
-// Each batch has its CRC. A snapshot is valid when all batches are and the footer is the last record of the
-// file. It stands for all records below its end offset, the last of which has its epoch. It may be made again
-// from an older snapshot and the log after it.
+// Each batch has a CRC. A snapshot is valid if all batches are valid and the footer is the file's last
+// record. It covers all records below its end offset, and its epoch is that of the last of them. It can be
+// rebuilt from an older snapshot and the log after that.
 
 internal import Base
 public import RecordFormat
 
-/// Names a snapshot: the offset after the last record that it stands for, and that record's epoch.
+/// Identifies a snapshot by its end offset (exclusive) and the epoch of the last record that it covers.
 public struct MetadataSnapshotID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let endOffset: Offset
     public let epoch: LeaderEpoch
@@ -28,7 +28,7 @@ public struct MetadataSnapshotID: Hashable, Comparable, Sendable, CustomStringCo
         self.epoch = epoch
     }
 
-    /// Nil when `name` is not that of a snapshot's file.
+    /// Parses the file name of a snapshot; nil if `name` has another format.
     public init?(fileName name: String) {
         guard name.hasSuffix(Self.suffix) else { return nil }
         let parts = name.dropLast(Self.suffix.utf8.count).split(
@@ -77,15 +77,15 @@ public enum MetadataSnapshotError: Error, Hashable, Sendable, CustomStringConver
 
 /// Writes an image as a snapshot, batch by batch.
 public enum MetadataSnapshotWriter {
-    /// Batches are closed when they have taken this many records or more of a group.
+    /// The maximum number of records in one batch of a snapshot.
     static let recordsPerBatch = 1024
 
     /// Calls `body` with the bytes of each batch, in order.
     ///
     /// - Parameters:
-    ///   - voters: that the log before the snapshot's end named last; nil where it names none.
-    ///   - lastTimestamp: of the last record that the image stands for.
-    ///   - now: the time on the records.
+    ///   - voters: the last voter set in the log before the snapshot's end; nil if the log has none.
+    ///   - lastTimestamp: the timestamp of the last log record that the image includes.
+    ///   - now: the timestamp for the snapshot's own records.
     public static func write<Failure: Error>(
         _ image: MetadataImage, voters: [KRaftVoter]? = nil, _ id: MetadataSnapshotID,
         lastTimestamp: Timestamp, now: Timestamp, _ body: ([UInt8]) throws(Failure) -> Void
@@ -136,7 +136,7 @@ public enum MetadataSnapshotWriter {
 /// Reads a snapshot back, batch by batch.
 public struct MetadataSnapshotReader {
     private var image = MetadataImage()
-    /// The voters that the snapshot names.
+    /// The voter set stored in the snapshot; nil if it has none.
     public private(set) var voters: [KRaftVoter]?
     private var lastTimestamp: Timestamp?
     private var isComplete = false
@@ -144,7 +144,7 @@ public struct MetadataSnapshotReader {
 
     public init() {}
 
-    /// Takes the next batch of the file.
+    /// Decodes the next batch of the snapshot file and applies its records to the image.
     public mutating func take(
         _ batch: RawSpan, header: RecordBatchHeader
     ) throws(MetadataSnapshotError) {
@@ -174,7 +174,8 @@ public struct MetadataSnapshotReader {
         }
     }
 
-    /// The image, and the time of the last record that it stands for, when the snapshot was whole.
+    /// Returns the image and the timestamp of the last log record that it includes. Throws if the snapshot's
+    /// header or footer is missing.
     public consuming func finish() throws(MetadataSnapshotError) -> (MetadataImage, Timestamp) {
         guard let lastTimestamp else { throw .missingHeader }
         if !isComplete { throw .missingFooter }

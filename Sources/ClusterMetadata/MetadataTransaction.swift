@@ -1,15 +1,15 @@
-/// Keeps back the records of a transaction of the metadata log until it ends (KIP-868), so that an image
-/// holds all of them or none.
+/// Buffers the records of a metadata transaction until it ends (KIP-868), so that an image gets all of them
+/// or none.
 public struct MetadataTransaction: Sendable {
     private var held: [MetadataRecord]?
 
     public init() {}
 
-    /// Whether a transaction has begun and not ended.
+    /// Whether a metadata transaction has begun and not yet ended.
     public var isOpen: Bool { held != nil }
 
-    /// Takes the next record of the log.
-    /// - Returns: the records to be applied now.
+    /// Processes the next record of the log.
+    /// - Returns: the records to apply now; none while a transaction is open.
     public mutating func take(_ record: MetadataRecord) -> [MetadataRecord] {
         switch record {
         case .beginTransaction:

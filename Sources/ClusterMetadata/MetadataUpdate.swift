@@ -1,16 +1,16 @@
 internal import Base
 public import RecordFormat
 
-/// Committed records of the metadata log: what an image at their start needs to become that at their end.
-/// Handed from the controller's lane to all others.
+/// A range of committed records of the metadata log. The controller's lane sends it to all other lanes, which
+/// apply it to their images.
 public struct MetadataUpdate: Sendable {
-    /// In the order of the log. Those of transactions come when their transaction has ended.
+    /// The records in log order. Records of a metadata transaction are included only once it has ended.
     public let records: [MetadataRecord]
-    /// What they change.
+    /// A summary of what the records change.
     public let delta: MetadataDelta
-    /// The offset after the last of them.
+    /// The offset after the last record.
     public let endOffset: Offset
-    /// Of the leader that wrote them.
+    /// The epoch of the leader that wrote the records.
     public let epoch: LeaderEpoch
 
     public init(records: [MetadataRecord], delta: MetadataDelta, endOffset: Offset, epoch: LeaderEpoch) {
@@ -22,7 +22,7 @@ public struct MetadataUpdate: Sendable {
 }
 
 extension MetadataImage {
-    /// Takes over committed records, in place. They were applied before to an equal image.
+    /// Applies committed records in place. Cannot fail, because they were already applied to an equal image.
     public mutating func apply(_ update: MetadataUpdate) {
         for record in update.records {
             do {

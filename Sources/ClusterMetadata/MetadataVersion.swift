@@ -1,37 +1,38 @@
-/// What a cluster's nodes have agreed to write: the level of the feature `metadata.version` (KIP-584).
-/// Kafka's numbers.
+/// A level of the feature `metadata.version` (KIP-584), which determines the records and fields that the
+/// cluster writes. The numbers are Kafka's.
 public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     public let rawValue: Int16
 
     @inlinable public init(rawValue: Int16) { self.rawValue = rawValue }
     @inlinable public init(_ value: Int16) { rawValue = value }
 
-    /// The feature's name.
+    /// The name of the feature whose levels are the metadata versions.
     public static let featureName = "metadata.version"
 
-    /// Kafka 3.3, the first release whose KRaft was meant for use.
+    /// The oldest supported version: that of Kafka 3.3, the first release with production-ready KRaft.
     public static let oldest = MetadataVersion(7)
-    /// Partitions know their log directories (Kafka 3.7, KIP-858).
+    /// The first version that records the log directory of each replica (Kafka 3.7, KIP-858).
     static let withDirectories = MetadataVersion(17)
-    /// Kafka 3.9. No cluster that dmq has created has an older one.
+    /// The version of Kafka 3.9. No cluster that dmq has created has an older one.
     public static let standard = MetadataVersion(21)
-    /// Partitions know who may still become leader when nobody is in sync (Kafka 4.0, KIP-966).
+    /// The first version with eligible leader replicas, which can be elected when the ISR is empty (Kafka
+    /// 4.0, KIP-966).
     static let withEligibleLeaders = MetadataVersion(23)
-    /// The newest one of Kafka 4.0.
+    /// The newest metadata version of Kafka 4.0.
     static let kafka40 = MetadataVersion(25)
-    /// Brokers say which of their log directories take no new replicas (Kafka 4.3, KIP-1066).
+    /// The first version in which brokers report cordoned log directories (Kafka 4.3, KIP-1066).
     static let withCordons = MetadataVersion(30)
-    /// The newest one that a release of dmq without replication supports.
+    /// The newest version that dmq's first release, which had no replication, supports.
     static let lastWithoutReplication = MetadataVersion(30)
-    /// Hosts of access control entries may be networks (Kafka 4.4, KIP-1276).
+    /// The first version in which the host of an ACL may be a network range (Kafka 4.4, KIP-1276).
     public static let withNetworks = MetadataVersion(32)
-    /// Controllers can be unregistered (Kafka 4.4, KIP-1312).
+    /// The first version in which controllers can be unregistered (Kafka 4.4, KIP-1312).
     static let withControllerRemoval = MetadataVersion(33)
-    /// Kafka 4.4.
+    /// The newest supported version: that of Kafka 4.4.
     public static let newest = MetadataVersion(33)
     static let withMigration = MetadataVersion(8)
 
-    /// What can be read and written.
+    /// The range of metadata versions that this release can read and write.
     public static let supported = oldest...newest
 
     public static func < (left: MetadataVersion, right: MetadataVersion) -> Bool {
@@ -40,7 +41,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
 
     public var description: String { String(rawValue) }
 
-    /// The version in which a record is written.
+    /// The message version in which `record` is encoded under this metadata version.
     func version(of record: MetadataRecord) -> Int16 {
         switch record {
         case .registerBroker:
@@ -51,7 +52,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
             if self >= Self.withEligibleLeaders { return 2 }
             return self >= Self.withDirectories ? 1 : 0
         case .brokerRegistrationChange(let change):
-            // As Kafka: the first version that has the fields.
+            // As in Kafka, use the lowest message version that has all fields that are set.
             if change.cordonedLogDirs != nil { return 3 }
             if !change.logDirs.isEmpty { return 2 }
             return change.inControlledShutdown == 0 ? 0 : 1
@@ -59,16 +60,16 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
         }
     }
 
-    /// Whether partitions and brokers say in which log directories replicas are.
+    /// Whether the records of partitions and brokers include log directories (KIP-858).
     public var hasDirectories: Bool { self >= Self.withDirectories }
 
-    /// Whether it is written down which log directories take no new replicas.
+    /// Whether broker records include cordoned log directories, which accept no new replicas (KIP-1066).
     public var hasCordons: Bool { self >= Self.withCordons }
 
     /// Whether hosts of access control entries may be networks.
     public var hasNetworks: Bool { self >= Self.withNetworks }
 
-    /// Whether going back to an `older` version loses nothing: the records of both say the same.
+    /// Whether a downgrade to `older` loses no metadata: no version in between has changed the records.
     public func isLossless(backTo older: MetadataVersion) -> Bool {
         [
             Self.withMigration, .withDirectories, .withEligibleLeaders, .withCordons, .withNetworks,

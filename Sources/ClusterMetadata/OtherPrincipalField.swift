@@ -1,8 +1,9 @@
 public import KafkaProtocol
 public import Security
 
-/// A tagged field of dmq's own, which Kafka and earlier releases skip: the second principal of a client whose
-/// certificate has two spellings, as `User:name` in UTF-8.
+/// A dmq-specific tagged field with the second principal of a client, as `User:name` in UTF-8. A
+/// certificate's subject can have two spellings: Kafka's, and the former one (OpenSSL's) that earlier
+/// releases used. Kafka and earlier releases skip the field.
 ///
 /// | in | the regular field has | this field has |
 /// | --- | --- | --- |
@@ -11,12 +12,12 @@ public import Security
 public enum OtherPrincipalField {
     private static let tag: UInt32 = 10_000
 
-    /// No field for nil.
+    /// Encodes the principal as a tagged field. Returns no field if `principal` is nil.
     public static func make(_ principal: Principal?) -> [UnknownTaggedField] {
         principal.map { [UnknownTaggedField(tag: tag, bytes: Array($0.description.utf8))] } ?? []
     }
 
-    /// Nil if there is no such field.
+    /// Decodes the principal from tagged fields; nil if the field is absent.
     public static func read(_ fields: [UnknownTaggedField]) -> Principal? {
         fields.first { $0.tag == tag }.flatMap { Principal(String(decoding: $0.bytes, as: UTF8.self)) }
     }

@@ -1,33 +1,33 @@
 public import KafkaProtocol
 public import RecordFormat
 
-/// Whether a leader was elected from the replicas in sync, or has to be taken as it is (KIP-704).
+/// Whether a partition's leader is still recovering from an unclean election (KIP-704).
 public enum LeaderRecoveryState: Int8, Sendable {
     case recovered = 0
     case recovering = 1
 }
 
-/// What the metadata says about a partition.
+/// A partition's state in the cluster metadata: replicas, ISR, leader and epochs.
 public struct PartitionImage: Equatable, Sendable {
-    /// Node IDs, the preferred leader first.
+    /// The node IDs of the replicas, with the preferred leader first.
     public internal(set) var replicas: [Int32]
     /// Node IDs of the replicas in sync (ISR). Empty only while the partition has no leader.
     public internal(set) var inSyncReplicas: [Int32]
-    /// In which log directory each replica lies, in the order of `replicas`.
+    /// The log directory of each replica, in the order of `replicas`.
     public internal(set) var directories: [DirectoryID]
-    /// Node ID, `noLeader` while there is none.
+    /// The leader's node ID, or `noLeader`.
     public internal(set) var leader: Int32
-    /// Grows with each election.
+    /// Increases with each leader election.
     public internal(set) var leaderEpoch: LeaderEpoch
-    /// Grows with each change of the partition.
+    /// Increases with each change to the partition's metadata.
     public internal(set) var partitionEpoch: Int32
     public internal(set) var leaderRecoveryState: LeaderRecoveryState
-    /// What few partitions have at any time; a class, so that the many others pay one word for it.
+    /// The fields that are empty for most partitions, boxed in a class so that they then cost only one word.
     private var rare: Rare?
 
-    /// In place of a leader's node ID.
+    /// The value of `leader` when the partition has no leader.
     public static let noLeader: Int32 = -1
-    /// In place of a leader's node ID in a change that keeps the leader.
+    /// The value of the leader field in a PartitionChangeRecord that does not change the leader.
     static let leaderStays: Int32 = -2
 
     private final class Rare: Equatable, Sendable {
@@ -37,7 +37,7 @@ public struct PartitionImage: Equatable, Sendable {
         let lastKnownLeaders: [Int32]
         let crashedReplicas: [CrashedReplica]
 
-        /// Nil when all are empty.
+        /// Returns nil if there is nothing to store, so that the partition needs no box.
         init?(
             removing: [Int32], adding: [Int32], eligible: [Int32], lastKnown: [Int32],
             crashed: [CrashedReplica]
@@ -47,7 +47,7 @@ public struct PartitionImage: Equatable, Sendable {
             addingReplicas = adding
             eligibleLeaders = eligible
             lastKnownLeaders = lastKnown
-            // Kafka's controller changes the eligible leaders without this field.
+            // Drop replicas that are no longer eligible: Kafka's controller does not update dmq's list.
             crashedReplicas = crashed.filter { eligible.contains($0.nodeID) }
         }
 
@@ -59,32 +59,32 @@ public struct PartitionImage: Equatable, Sendable {
         }
     }
 
-    /// In which log directory the replica of a broker lies; nil where it has none.
+    /// The log directory of a broker's replica; nil if the broker has no replica of this partition.
     public func directory(of replica: Int32) -> DirectoryID? {
         guard let place = replicas.firstIndex(of: replica) else { return nil }
         return directories.indices.contains(place) ? directories[place] : .unassigned
     }
 
-    /// Replicas that a reassignment takes away (KIP-455).
+    /// The replicas that an ongoing reassignment removes (KIP-455).
     public var removingReplicas: [Int32] { rare?.removingReplicas ?? [] }
     /// Replicas that a reassignment adds (KIP-455).
     public var addingReplicas: [Int32] { rare?.addingReplicas ?? [] }
     /// Replicas that are not in sync and have all committed records, so that they may become leader (ELR,
     /// KIP-966).
     public var eligibleLeaders: [Int32] { rare?.eligibleLeaders ?? [] }
-    /// Those of the eligible leaders whose brokers have crashed.
+    /// The eligible leader replicas whose brokers have crashed since they were in the ISR.
     public var crashedReplicas: [CrashedReplica] { rare?.crashedReplicas ?? [] }
     /// The last leader, while the partition has none (KIP-966).
     public var lastKnownLeaders: [Int32] { rare?.lastKnownLeaders ?? [] }
 
-    /// How many replicas must be in sync for records to be committed, where `min.insync.replicas` is
-    /// `configured`.
+    /// The ISR size that this partition needs to commit records, if `min.insync.replicas` is `configured`.
     public func minimumInSyncReplicas(_ configured: Int) -> Int {
         Self.minimumInSyncReplicas(configured, replicas: replicas.count, adding: addingReplicas.count)
     }
 
-    /// All replicas where there are fewer than `configured`. Those that a reassignment is still adding do not
-    /// count: a topic of one replica that is to have three takes records while they are being copied.
+    /// The effective `min.insync.replicas`: `configured`, but at most the number of replicas. Replicas that a
+    /// reassignment is adding do not count, so a partition that grows from one replica to three stays
+    /// writable.
     public static func minimumInSyncReplicas(_ configured: Int, replicas: Int, adding: Int) -> Int {
         max(1, min(configured, replicas - adding))
     }
@@ -107,13 +107,13 @@ public struct PartitionImage: Equatable, Sendable {
             crashed: CrashedReplicasField.read(record.unknownTaggedFields) ?? [])
     }
 
-    /// The memory of the other where both say the same: neighbouring partitions often do.
+    /// Returns `other` if it is equal to `value`, so that neighbouring partitions share one array.
     private static func share<Value: Equatable>(_ value: [Value], _ other: [Value]?) -> [Value] {
         guard let other, other == value else { return value }
         return other
     }
 
-    /// Takes over what a change says. The leader epoch grows when it names a leader, be it the same one.
+    /// Applies a partition change. The leader epoch increases whenever it sets a leader, even the same one.
     mutating func apply(_ change: PartitionChangeRecord) {
         if let replicas = change.replicas {
             moveDirectories(to: replicas)
@@ -143,14 +143,15 @@ public struct PartitionImage: Equatable, Sendable {
         }
     }
 
-    /// The partition as it is after a change.
+    /// Returns a copy of the partition with the change applied.
     public func applying(_ change: PartitionChangeRecord) -> PartitionImage {
         var result = self
         result.apply(change)
         return result
     }
 
-    /// Replicas that stay keep their directories.
+    /// Rebuilds `directories` for a new replica list: remaining replicas keep theirs, new ones are
+    /// unassigned.
     private mutating func moveDirectories(to newReplicas: [Int32]) {
         directories = newReplicas.map { replica in
             guard let place = replicas.firstIndex(of: replica), place < directories.count else {
@@ -160,7 +161,7 @@ public struct PartitionImage: Equatable, Sendable {
         }
     }
 
-    /// The record that makes this image.
+    /// The PartitionRecord that recreates this partition in a snapshot.
     func record(
         topicID: TopicID, partition: Int32, _ version: MetadataVersion
     ) -> PartitionRecord {

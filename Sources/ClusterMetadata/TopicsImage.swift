@@ -2,17 +2,17 @@ internal import Base
 internal import KafkaProtocol
 public import RecordFormat
 
-/// What the metadata says about a topic.
+/// A topic's name, ID and partitions in the cluster metadata.
 public struct TopicImage: Equatable, Sendable {
     public let name: String
     public let id: TopicID
-    /// By partition number, from 0 on without gaps.
+    /// The partitions, indexed by partition number, from 0 without gaps.
     public internal(set) var partitions: [PartitionImage] = []
 }
 
-/// What a broker has of all partitions.
+/// The numbers of replicas and preferred leaderships that one broker has, over all topics.
 public struct ReplicaCount: Equatable, Sendable {
-    /// Of which it is the preferred leader.
+    /// The number of partitions whose preferred leader is this broker.
     public var leaders = 0
     public var replicas = 0
 }
@@ -21,19 +21,20 @@ public struct ReplicaCount: Equatable, Sendable {
 public struct TopicsImage: Equatable, Sendable {
     private var topics: [TopicID: TopicImage] = [:]
     private var ids: NameDictionary<TopicID> = [:]
-    /// Names with a `.` or a `_`, by the name that metrics give them, in which both look the same.
+    /// Topic names that contain `.` or `_`, keyed by their form in metrics, where the two characters collide.
     private var lookalikes: NameDictionary<[String]> = [:]
-    /// Partitions of all topics together.
+    /// The total number of partitions of all topics.
     public private(set) var partitionCount = 0
-    /// By broker; none without replicas. Kept along, as each new topic is placed by it.
+    /// The replica counts by broker ID, omitting brokers without replicas. Updated incrementally, because the
+    /// placement of each new topic needs them.
     public private(set) var replicaCounts: [Int32: ReplicaCount] = [:]
 
     public var count: Int { topics.count }
 
-    /// In no order.
+    /// All topics, in no particular order.
     public var all: some Collection<TopicImage> & Sendable { topics.values }
 
-    /// By name, for listings.
+    /// All topics, sorted by name.
     public var sortedByName: [TopicImage] { topics.values.sorted { $0.name < $1.name } }
 
     public subscript(id: TopicID) -> TopicImage? { topics[id] }
@@ -54,12 +55,12 @@ public struct TopicsImage: Equatable, Sendable {
         return lookalikes[Self.plain(name)]?.first { $0 != name }
     }
 
-    /// Whether another name could be taken for this one.
+    /// Whether `name` contains `.` or `_`, so that it can collide with another topic's name in metrics.
     public static func isAmbiguous(_ name: String) -> Bool {
         name.utf8.contains { $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "_") }
     }
 
-    /// The name with every `.` as `_`.
+    /// Returns `name` with every `.` replaced by `_`, as it appears in metrics.
     public static func plain(_ name: String) -> String {
         String(decoding: name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }, as: UTF8.self)
     }
@@ -76,7 +77,8 @@ public struct TopicsImage: Equatable, Sendable {
         }
     }
 
-    /// - Returns: the topic that was removed.
+    /// Removes a topic with its partitions.
+    /// - Returns: the removed topic.
     mutating func remove(_ id: TopicID) throws(MetadataImageError) -> TopicImage {
         guard let topic = topics.removeValue(forKey: id) else { throw .unknownTopic(id) }
         ids[topic.name] = nil
@@ -91,7 +93,7 @@ public struct TopicsImage: Equatable, Sendable {
     }
 
     /// Adds the next partition of a topic, or replaces one.
-    /// - Returns: whether it is new.
+    /// - Returns: whether the partition is new.
     mutating func set(_ record: PartitionRecord) throws(MetadataImageError) -> Bool {
         guard let place = topics.index(forKey: record.topicID) else { throw .unknownTopic(record.topicID) }
         let number = Int(record.partitionID)
@@ -127,7 +129,7 @@ public struct TopicsImage: Equatable, Sendable {
         guard topics.values[place].partitions.indices.contains(number) else {
             throw .unknownPartition(record.topicID, record.partitionID)
         }
-        // Most changes are of leaders, who are counted by preference.
+        // The counts depend only on the replica list, which most changes (leader, ISR) leave as it is.
         let before = topics.values[place].partitions[number]
         topics.values[place].partitions[number].apply(record)
         let after = topics.values[place].partitions[number]
@@ -136,7 +138,8 @@ public struct TopicsImage: Equatable, Sendable {
         count(after, 1)
     }
 
-    /// Forgets the eligible leaders of a topic, or of all topics where the record names none.
+    /// Clears the eligible leader replicas and last known leaders of one topic, or of all topics if the
+    /// record's topic name is empty.
     mutating func clearEligibleLeaders(
         _ record: ClearEligibleLeaderReplicasRecord, _ changed: (TopicID, Int32) -> Void
     ) throws(MetadataImageError) {

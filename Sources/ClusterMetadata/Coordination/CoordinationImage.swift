@@ -1,12 +1,12 @@
 internal import Base
 internal import KafkaProtocol
 
-/// What users of the cluster agree on with its help: sessions, leases and keys.
+/// The state of dmq's coordination service for applications: sessions, leases and keys.
 public struct CoordinationImage: Equatable, Sendable {
     public private(set) var sessions: [SessionID: SessionImage] = [:]
     public private(set) var leases = NamedTable<LeaseImage>()
     public private(set) var keys = NamedTable<KeyImage>()
-    /// Bytes of the names and values of all keys together.
+    /// The total size in bytes of the names and values of all keys.
     public private(set) var keyByteCount = 0
 
     mutating func apply(
@@ -14,7 +14,7 @@ public struct CoordinationImage: Equatable, Sendable {
     ) throws(MetadataImageError) {
         switch record {
         case .session(let id, let session):
-            // Nothing about a session changes but what is bound to it.
+            // A session is created once and never updated; only its leases and keys change.
             if sessions[id] != nil { throw .sessionExists("\(id)") }
             sessions[id] = session
             delta.sessions.insert(id)
@@ -56,20 +56,21 @@ public struct CoordinationImage: Equatable, Sendable {
         delta.keys.formUnion(session.keys)
     }
 
-    /// Takes a lease out of its session's.
+    /// Removes a lease from the set of the session that holds it.
     private mutating func release(_ name: String) {
         guard let lease = leases[name] else { return }
         sessions[lease.session]?.leases.remove(name)
     }
 
-    /// Takes a key out of its session's and out of the sum.
+    /// Removes a key from the set of its session, and subtracts its size from `keyByteCount`.
     private mutating func forget(_ name: String) {
         guard let key = keys[name] else { return }
         keyByteCount -= name.utf8.count + key.value.utf8.count
         if let session = key.session { sessions[session]?.keys.remove(name) }
     }
 
-    /// The records that make this image, in a fixed order: sessions before what is bound to them.
+    /// Appends the records that recreate this image, in a deterministic order. Sessions come first, because
+    /// leases and keys refer to them.
     func appendRecords(to records: inout [MetadataRecord]) {
         for (id, session) in sessions.sorted(by: { $0.key < $1.key }) {
             records.append(CoordinationRecord.session(id, session).record)
@@ -83,7 +84,7 @@ public struct CoordinationImage: Equatable, Sendable {
     }
 }
 
-/// Sessions that came or went, and leases and keys that came, changed or went.
+/// The sessions that began or ended, and the leases and keys that were created, changed or removed.
 public struct CoordinationDelta: Equatable, Sendable {
     public internal(set) var sessions: Set<SessionID> = []
     public internal(set) var leases: NameSet = []
@@ -91,10 +92,10 @@ public struct CoordinationDelta: Equatable, Sendable {
 
     public var isEmpty: Bool { sessions.isEmpty && leases.isEmpty && keys.isEmpty }
 
-    /// Nothing.
+    /// Creates an empty delta.
     init() {}
 
-    /// What differs between two images.
+    /// Computes the difference between two images.
     init(from before: CoordinationImage, to after: CoordinationImage) {
         sessions = Set(before.sessions.keys).union(after.sessions.keys)
             .filter { (before.sessions[$0] == nil) != (after.sessions[$0] == nil) }

@@ -1,30 +1,30 @@
-// Sessions, leases and keys are kept as ConfigRecords of a resource type that Kafka does not have. Kafka's
-// tools print them, and its brokers pass over them. All text is UTF-8; the words of a value stand with one
-// space between them, and the last is the rest.
+// Sessions, leases and keys are stored as ConfigRecords with a resource type that Kafka does not have.
+// Kafka's tools print them, and its brokers ignore them. All text is UTF-8. The fields of a value are
+// separated by one space, and the last field takes the rest of the value.
 //
 //   resourceType   100
-//   resourceName   name               value                          null
-//   sessions       the session's ID   time-out in ms, name           it ended, and all that is bound to it
-//   leases         the lease's name   token, session's ID            it is free
-//   keys           the key's name     version, session's ID or -, value   it was deleted
+//   resourceName   name         value                             a null value means
+//   sessions       session ID   time-out in ms, name              ended, with its leases and keys
+//   leases         lease name   token, session ID                 released
+//   keys           key name     version, session ID or -, value   deleted
 //
-// Tokens and versions are the offsets of the records that gave them. They stand in the value, since a
-// snapshot gives its records other offsets. The CRC of the batch covers the record.
+// A token or version is the offset of the record that assigned it. It is also stored in the value, because
+// records get different offsets in a snapshot. The CRC of the batch covers the record.
 
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// What a record says about sessions, leases and keys.
+/// A metadata record that creates, changes or removes a session, a lease or a key.
 public enum CoordinationRecord: Equatable, Sendable {
     case session(SessionID, SessionImage)
-    /// All that is bound to it ends with it.
+    /// Ends a session, and removes its leases and the keys that are bound to it.
     case sessionEnd(SessionID)
     case lease(String, LeaseImage)
     case leaseEnd(String)
     case key(String, KeyImage)
     case keyEnd(String)
 
-    /// Kafka's types have one bit set each, so that it will not come to this one.
+    /// The resource type of these ConfigRecords. Kafka's types are powers of two, so it will not use 100.
     static let resourceType: Int8 = 100
 
     private enum Resource: String {
@@ -65,7 +65,7 @@ public enum CoordinationRecord: Equatable, Sendable {
 
     private static let noSession = "-"
 
-    /// As it stands in the log.
+    /// The ConfigRecord that stores this change in the metadata log.
     public var record: MetadataRecord {
         switch self {
         case .session(let id, let session):

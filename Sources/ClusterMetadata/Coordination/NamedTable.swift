@@ -1,15 +1,15 @@
-/// Values by name, with the names in order: those with one beginning lie side by side.
+/// A dictionary by name that also keeps its names sorted, for lookups by prefix.
 public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
     private var values: NameDictionary<Value> = [:]
-    /// In order.
+    /// The names in sorted order.
     private var names: [String] = []
 
     public var count: Int { names.count }
 
     public subscript(name: String) -> Value? { values[name] }
 
-    /// The name that a record of a removal means. The controller removes only names that exist, but earlier
-    /// releases also found them by an equivalent spelling, and recorded that.
+    /// The stored name that a removal record refers to. Earlier releases also accepted a Unicode-equivalent
+    /// spelling and wrote that to the record, so such a spelling matches if the exact name does not exist.
     func removedName(_ name: String) -> String {
         values[name] != nil ? name : names.first { ExactName($0).wasSame(as: ExactName(name)) } ?? name
     }
@@ -21,7 +21,7 @@ public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
         return names[start..<end]
     }
 
-    /// How many names there are for which `isBefore` holds, which are the first ones.
+    /// Binary search: the index of the first name for which `isBefore` is false.
     private func place(_ isBefore: (String) -> Bool) -> Int {
         var (low, high) = (0, names.count)
         while low < high {
@@ -36,7 +36,7 @@ public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
         names.insert(name, at: place { $0 < name })
     }
 
-    /// Removes all of `gone` in one pass, as a session may hold thousands.
+    /// Removes all names in `gone` in one pass, because an ending session may hold thousands.
     mutating func remove(_ gone: NameSet) {
         if gone.isEmpty { return }
         for name in gone { values[name] = nil }

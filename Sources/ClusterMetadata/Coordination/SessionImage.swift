@@ -1,13 +1,13 @@
 public import RecordFormat
 
-/// Names a session of a user: drawn when it begins, so that nobody comes upon that of another by counting.
+/// The ID of a client's session. It is random, so that a client cannot guess the ID of another session.
 public struct SessionID: RawRepresentable, Hashable, Comparable, Sendable, CustomStringConvertible {
     public let rawValue: UniqueID
 
     public init(rawValue: UniqueID) { self.rawValue = rawValue }
     public init(_ value: UniqueID) { rawValue = value }
 
-    /// Nil unless `text` is what `description` makes of an ID.
+    /// Parses an ID in the format of `description`; nil if `text` is not valid.
     public init?(_ text: some StringProtocol) {
         guard let value = UniqueID(text) else { return nil }
         rawValue = value
@@ -18,30 +18,31 @@ public struct SessionID: RawRepresentable, Hashable, Comparable, Sendable, Custo
     public var description: String { rawValue.description }
 }
 
-/// A user's session: what is bound to it goes when it ends, which it does when nothing is heard of its user
-/// for too long.
+/// A client's session for leases and keys. It expires if the client does not renew it within the time-out,
+/// and its leases and keys are then removed.
 public struct SessionImage: Equatable, Sendable {
-    /// For how long nothing may be heard of it.
+    /// The session expires if it is not renewed for this time.
     public let timeoutMilliseconds: Int64
-    /// What its user calls it, for people who look; may be empty.
+    /// A label that the client chose, only for display; may be empty.
     public let name: String
-    /// The leases that it holds.
+    /// The names of the leases that the session holds.
     public internal(set) var leases: NameSet = []
-    /// The keys that end with it.
+    /// The names of the keys that are deleted when the session ends.
     public internal(set) var keys: NameSet = []
 
-    /// A session that has nothing yet.
+    /// Creates a session without leases or keys.
     public init(timeoutMilliseconds: Int64, name: String) {
         self.timeoutMilliseconds = timeoutMilliseconds
         self.name = name
     }
 }
 
-/// A name that one session at a time may hold.
+/// A lease: a named lock that at most one session holds at a time.
 public struct LeaseImage: Equatable, Sendable {
-    /// Who holds it.
+    /// The session that holds the lease.
     public let session: SessionID
-    /// Greater than that of any holder before: whoever is given a greater one refuses this one from then on.
+    /// The fencing token, greater than that of every earlier holder. A service that has seen a greater token
+    /// can reject requests with this one.
     public let token: Int64
 
     public init(session: SessionID, token: Int64) {
@@ -50,12 +51,12 @@ public struct LeaseImage: Equatable, Sendable {
     }
 }
 
-/// A small value that is changed as a whole.
+/// An entry of the key-value store: a small value that is always replaced as a whole.
 public struct KeyImage: Equatable, Sendable {
     public let value: String
-    /// Greater with each change, also of one that was deleted in between.
+    /// The key's version. It increases with each change, even if the key was deleted in between.
     public let version: Int64
-    /// The session that the key ends with; nil: it stays.
+    /// The session whose end deletes the key; nil for a persistent key.
     public let session: SessionID?
 
     public init(value: String, version: Int64, session: SessionID?) {
