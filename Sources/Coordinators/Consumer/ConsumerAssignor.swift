@@ -1,13 +1,12 @@
 internal import Base
 internal import RecordFormat
 
-/// How a coordinator divides partitions among the members of a group, by Kafka's names
-/// (`group.consumer.assignors`).
+/// The server-side partition assignors of consumer groups, with Kafka's names (`group.consumer.assignors`).
 public enum ConsumerAssignor: String, CaseIterable, Sendable {
-    /// As evenly as subscriptions allow, and with as few changes as that allows.
+    /// Spreads partitions as evenly as the subscriptions allow, and moves as few as possible.
     case uniform
-    /// Of each topic, neighbouring partitions; members that read the same topics have the same numbers of all
-    /// that have the same count.
+    /// Gives each member a contiguous range of each topic's partitions. With equal subscriptions, a member
+    /// gets the same partition numbers of all topics that have the same partition count.
     case range
 
     func assign(_ subject: AssignmentSubject) -> [PartitionSet] {
@@ -18,26 +17,26 @@ public enum ConsumerAssignor: String, CaseIterable, Sendable {
     }
 }
 
-/// Who reads what: what an assignor goes by. Members and topics are known by their places.
+/// The input of an assignor: members, topics and subscriptions, which refer to each other by array index.
 struct AssignmentSubject {
     struct Member {
         let id: String
         let instanceID: String?
-        /// Which of `subscriptions` it has.
+        /// The index of the member's subscription in `subscriptions`.
         let subscription: Int
-        /// What it was to have.
+        /// The member's previous target assignment.
         let previous: PartitionSet
     }
 
     let members: [Member]
-    /// By ID.
+    /// The subscribed topics, sorted by topic ID.
     private(set) var topics: [GroupTopic]
-    /// Places of topics, rising. Members with the same share one.
+    /// The distinct subscriptions, each as ascending indexes into `topics`. Members can share an entry.
     private(set) var subscriptions: [[Int]] = []
 
     /// - Parameters:
-    ///   - topics: by name.
-    ///   - patterns: names that regular expressions stand for.
+    ///   - topics: the subscribed topics by name.
+    ///   - patterns: the topic names that each regular expression matches.
     init(
         _ members: [ConsumerMember], _ topics: NameDictionary<GroupTopic>,
         _ patterns: NameDictionary<NameSet>,
@@ -75,7 +74,7 @@ struct AssignmentSubject {
         subscriptions = all
     }
 
-    /// For each topic the members that read it, rising.
+    /// For each topic, the ascending indexes of the members that subscribe to it.
     var readers: [[Int]] {
         var result = Array(repeating: [Int](), count: topics.count)
         for (place, member) in members.enumerated() {

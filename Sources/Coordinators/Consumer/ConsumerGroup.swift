@@ -2,60 +2,64 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// What a consumer group is doing, by Kafka's names. It follows from the group's epochs and members.
+/// The state of a consumer group, with Kafka's names. It is derived from the group's epochs and members.
 enum ConsumerGroupState: String, CaseIterable, Sendable {
     /// There are no members.
     case empty = "Empty"
-    /// The assignment is older than the group.
+    /// The group epoch is ahead of the target assignment, which has to be computed again.
     case assigning = "Assigning"
-    /// Not all members have what they are to have.
+    /// Some members have not reached their target assignment yet.
     case reconciling = "Reconciling"
     case stable = "Stable"
 }
 
-/// A group whose coordinator divides the partitions among the members (KIP-848). Its state is what its
-/// records add up to, and changes by them only: a decision makes records (`ConsumerGroupDraft`), and what the
-/// log has taken is applied.
+/// A consumer group of the KIP-848 protocol, in which the coordinator assigns the partitions. Its persistent
+/// state changes only through records: a request builds them in a `ConsumerGroupDraft`, and they are applied
+/// here once they are appended to the log.
 ///
-/// Three epochs follow each other: the group's grows when members, subscriptions or topics change, the
-/// target's says which of them the target assignment was made for, each member's which target it has come to.
+/// There are three kinds of epoch. The group epoch increases when members, subscriptions or topics change.
+/// The target epoch is the group epoch for which the target assignment was computed. A member's epoch is the
+/// target epoch that the member has reached.
 final class ConsumerGroup {
     let id: String
     private(set) var epoch: Int32 = 0
-    /// Of the target assignment.
+    /// The group epoch for which the target assignment was computed.
     private(set) var targetEpoch: Int32 = 0
     private(set) var members: NameDictionary<ConsumerMember> = [:]
     /// IDs of static members by their instance IDs.
     private(set) var staticMembers: NameDictionary<String> = [:]
-    /// What each member is to have.
+    /// The target assignment of each member, by member ID.
     private(set) var targets: NameDictionary<PartitionSet> = [:]
-    /// The topics that the last target was made of, by name.
+    /// The subscribed topics as last recorded, by name. The target assignment is computed from them.
     private(set) var topics: NameDictionary<GroupTopic> = [:]
-    /// What each regular expression stands for.
+    /// The topic names that each subscribed regular expression matches.
     private(set) var patterns: NameDictionary<NameSet> = [:]
-    /// How many members use a regular expression, or read a topic by its name.
+    /// The number of members that subscribe to each regular expression; `nameCounts` likewise for topic
+    /// names.
     private(set) var patternCounts: NameDictionary<Int> = [:]
     private(set) var nameCounts: NameDictionary<Int> = [:]
     private(set) var assignorCounts: NameDictionary<Int> = [:]
     private(set) var classicCount = 0
-    /// How many classic members know a protocol.
+    /// The number of classic members that support each protocol (client-side assignor).
     private(set) var classicProtocolCounts: NameDictionary<Int> = [:]
-    /// Who has a partition, or may have it still.
+    /// The ID of the member that owns each partition, including partitions that it is still revoking.
     private var owners: [TopicID: [Int32: String]] = [:]
 
-    // What follows is in no record.
+    // The following state is kept only in memory, not in records.
 
-    /// Topics that the members may read have changed since the target was made.
+    /// Whether subscribed topics may have changed since the group last looked them up.
     var hasStaleTopics = true
-    /// Names of topics that have come or gone, which regular expressions have to be asked about; nil: any.
+    /// The created or deleted topics that the regular expressions must be matched against; nil means all
+    /// topics.
     var changedNames: NameSet?
 
     init(_ id: String) { self.id = id }
 
-    /// When the partitions were divided last, in monotonic milliseconds; nil where that is not known.
+    /// When the target assignment was last computed, in monotonic milliseconds; nil if unknown.
     var lastAssignment: Int64?
 
-    /// Nobody knows what has become of what was decided.
+    /// Resets the in-memory state after the log refused the group's records, so that the next heartbeat
+    /// checks topics and assignment again.
     func forgetDecisions() {
         hasStaleTopics = true
         changedNames = nil
@@ -68,16 +72,16 @@ final class ConsumerGroup {
         return members.values.allSatisfy { $0.isReconciled(to: targetEpoch) } ? .stable : .reconciling
     }
 
-    /// The member that has a partition, or may have it still.
+    /// The ID of the member that owns a partition or is still revoking it; nil if the partition is free.
     func owner(_ topic: TopicID, _ partition: Int32) -> String? { owners[topic]?[partition] }
 
-    /// Whether any member reads the topic.
+    /// Whether any member subscribes to the topic, by name or by regular expression.
     func isSubscribed(to topic: String) -> Bool {
         nameCounts[topic] != nil
             || patterns.contains { patternCounts[$0.key] != nil && $0.value.contains(topic) }
     }
 
-    /// The assignor that most members ask for; the name decides between equals.
+    /// The assignor that most members request. Ties go to the name that sorts first.
     var preferredAssignor: String? {
         assignorCounts.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
@@ -127,10 +131,10 @@ final class ConsumerGroup {
     }
 
     private func setCurrent(_ id: String, _ value: ConsumerGroupCurrentMemberAssignmentValue?) {
-        // What is left of one that has gone is of no use.
+        // A tombstone for a member that is already removed needs no action.
         guard var member = members[id] else {
             guard let value else { return }
-            // Compaction may have moved the rest of the member behind this.
+            // After compaction this record can precede the member's metadata record, so create the member.
             var early = ConsumerMember(id: id)
             early.take(value)
             count(early, 1)
@@ -174,9 +178,9 @@ final class ConsumerGroup {
         counts[name] = left > 0 ? left : nil
     }
 
-    // MARK: The end
+    // MARK: Deletion
 
-    /// What is written when the group goes, or becomes a classic one.
+    /// The tombstones that delete all of the group's records, when it is deleted or becomes a classic group.
     var tombstones: [ConsumerGroupRecord] {
         let ids = members.keys.sorted()
         let targeted: [String] = NameSet(ids).union(targets.keys).sorted()

@@ -2,8 +2,9 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// What a decision makes of a consumer group: records, in an order of which every beginning is a sound state,
-/// and the group as they will make it. The group itself stays as it is until the log has the records.
+/// The pending changes of one request to a consumer group: the records to write, and the state that they
+/// produce. The group itself changes only when the records are appended. The records are ordered so that
+/// every prefix is a valid state, because a crash may keep only the first batches.
 struct ConsumerGroupDraft {
     let group: ConsumerGroup
     private(set) var records: [GroupRecord]
@@ -19,7 +20,7 @@ struct ConsumerGroupDraft {
     private(set) var patternCounts: NameDictionary<Int>
     private var assignorCounts: NameDictionary<Int>
 
-    /// - Parameter records: those that the group comes from.
+    /// - Parameter records: initial records, such as those that convert a classic group into this one.
     init(_ group: ConsumerGroup, _ records: [GroupRecord] = []) {
         self.group = group
         self.records = records
@@ -40,7 +41,7 @@ struct ConsumerGroupDraft {
         removed.contains(id) ? nil : changed[id] ?? group.members[id]
     }
 
-    /// By ID.
+    /// The members with the draft's changes applied, sorted by member ID.
     var members: [ConsumerMember] {
         var all = group.members
         for id in removed { all[id] = nil }
@@ -48,8 +49,8 @@ struct ConsumerGroupDraft {
         return all.values.sorted { $0.id < $1.id }
     }
 
-    /// Who it is and what it subscribes to.
-    /// - Returns: whether its topics are others than before.
+    /// Adds or updates a member's metadata and subscription, with a record if anything has changed.
+    /// - Returns: whether the member is new or its subscription has changed.
     mutating func set(_ member: ConsumerMember) -> Bool {
         let old = self[member.id]
         changed[member.id] = member
@@ -62,7 +63,7 @@ struct ConsumerGroupDraft {
         return old.topicNames != member.topicNames || old.pattern != member.pattern
     }
 
-    /// What it has.
+    /// Records a member's current assignment, epoch and state.
     mutating func setCurrent(_ member: ConsumerMember) {
         changed[member.id] = member
         add(.current(group: group.id, member: member.id, member.current))
@@ -78,7 +79,8 @@ struct ConsumerGroupDraft {
         add(.member(group: group.id, member: id, nil))
     }
 
-    /// A static member comes back under another ID, and is to have what it was to have.
+    /// Replaces a static member that has rejoined, usually with a new member ID. It keeps its target
+    /// assignment.
     mutating func replace(_ old: ConsumerMember, by new: ConsumerMember) {
         let target = target(of: old.id)
         if old.id != new.id { remove(old.id) }
@@ -100,7 +102,7 @@ struct ConsumerGroupDraft {
 
     // MARK: Epochs and topics
 
-    /// Begins a new epoch; once in a decision.
+    /// Increments the group epoch, at most once per draft.
     mutating func bump() {
         if isBumped { return }
         isBumped = true
@@ -108,7 +110,8 @@ struct ConsumerGroupDraft {
         add(.group(group.id, ConsumerGroupMetadataValue(epoch: epoch)))
     }
 
-    /// - Parameter names: what the regular expression stands for; nil where nobody uses it any more.
+    /// Records the topics that a regular expression matches.
+    /// - Parameter names: the matching topics; nil deletes an expression that no member uses any more.
     mutating func setPattern(_ pattern: String, _ names: NameSet?, version: Int64, timestamp: Int64) {
         patterns[pattern] = names
         add(
@@ -120,8 +123,8 @@ struct ConsumerGroupDraft {
                 }))
     }
 
-    /// Looks up the topics that members read.
-    /// - Returns: whether they are others than before, or have more partitions.
+    /// Looks up the subscribed topics in the cluster metadata, and records them if they have changed.
+    /// - Returns: whether the set of topics, their IDs or their partition counts have changed.
     mutating func updateTopics(_ surroundings: any GroupEnvironment) -> Bool {
         var names = NameSet(nameCounts.keys)
         for pattern in patternCounts.keys { names.formUnion(patterns[pattern] ?? []) }
@@ -140,7 +143,7 @@ struct ConsumerGroupDraft {
         return true
     }
 
-    // MARK: The target
+    // MARK: Target assignment
 
     func target(of id: String) -> PartitionSet {
         newTargets[id] ?? group.targets[id] ?? PartitionSet()
@@ -158,12 +161,12 @@ struct ConsumerGroupDraft {
                     })))
     }
 
-    /// The assignor that most members ask for; the name decides between equals.
+    /// The assignor that most members request. Ties go to the name that sorts first.
     var preferredAssignor: String? {
         assignorCounts.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
 
-    /// Divides the partitions anew.
+    /// Computes a new target assignment for the current group epoch, and records the targets that changed.
     mutating func assign(_ assignors: [ConsumerAssignor]) {
         let preferred = preferredAssignor.flatMap(ConsumerAssignor.init(rawValue:))
         let assignor = preferred.flatMap { assignors.contains($0) ? $0 : nil } ?? assignors.first ?? .uniform
@@ -177,9 +180,9 @@ struct ConsumerGroupDraft {
         add(.targetEpoch(group.id, ConsumerGroupTargetAssignmentMetadataValue(assignmentEpoch: epoch)))
     }
 
-    // MARK: What was another group
+    // MARK: Conversion from a classic group
 
-    /// The epoch that a group has from what it was before.
+    /// Sets the initial group epoch and target epoch of a group that is converted from a classic group.
     mutating func begin(epoch: Int32) {
         self.epoch = epoch
         targetEpoch = epoch
@@ -187,7 +190,7 @@ struct ConsumerGroupDraft {
         add(.targetEpoch(group.id, ConsumerGroupTargetAssignmentMetadataValue(assignmentEpoch: epoch)))
     }
 
-    /// A member that has all that it is to have.
+    /// Adds a member of the converted classic group, with its current assignment as its target.
     mutating func adopt(_ member: ConsumerMember) {
         _ = set(member)
         setTarget(member.id, member.assigned)
@@ -196,9 +199,9 @@ struct ConsumerGroupDraft {
 
     // MARK: Reconciliation
 
-    /// Brings a member one step on, towards its target.
+    /// Moves a member one step towards its target assignment, and records the change.
     ///
-    /// - Parameter owned: what it says that it has.
+    /// - Parameter owned: the partitions that the member reports as owned; nil if it has not reported them.
     mutating func reconcile(_ member: ConsumerMember, owned: PartitionSet?) -> ConsumerMember {
         let next = Reconciliation(
             target: target(of: member.id), epoch: targetEpoch, owned: owned,

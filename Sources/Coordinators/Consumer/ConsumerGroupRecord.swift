@@ -1,14 +1,14 @@
-// Records of consumer groups (KIP-848) in `__consumer_offsets`. Key and value begin with their version, big
-// endian; the key's version says what the value is about. Values have version 0.
+// Records of consumer groups (KIP-848) in `__consumer_offsets`. Key and value each begin with their version,
+// big endian. The key's version determines the type of the record. Values have version 0.
 //
-//   key version   of
-//   3             a group: its epoch
-//   4             the topics that its members read, with their partitions
-//   5             a member: who it is and what it has subscribed to
-//   6             the epoch of the assignment that the group is to come to
-//   7             a member's part of it
-//   8             what a member has now
-//   16            the topics that a regular expression stands for
+//   key version   content
+//   3             the group epoch
+//   4             the subscribed topics with their partition counts
+//   5             a member's metadata and subscription
+//   6             the epoch of the target assignment
+//   7             a member's target assignment
+//   8             a member's current assignment
+//   16            the topics that a regular expression matches
 
 public import KafkaProtocol
 internal import RecordFormat
@@ -23,7 +23,7 @@ public enum ConsumerGroupRecord: Equatable, Sendable {
     case current(group: String, member: String, ConsumerGroupCurrentMemberAssignmentValue?)
     case pattern(group: String, pattern: String, ConsumerGroupRegularExpressionValue?)
 
-    /// The group that it is of.
+    /// The ID of the group that the record belongs to.
     public var group: String {
         switch self {
         case .group(let group, _), .topics(let group, _), .member(let group, _, _),
@@ -64,9 +64,9 @@ public enum ConsumerGroupRecord: Equatable, Sendable {
             key: try key.encodedVersioned(version), value: try value?.encodedVersioned(valueVersion))
     }
 
-    /// Nil for a kind that is not known.
+    /// Decodes a record of a consumer group. Returns nil for an unknown key version.
     ///
-    /// - Parameter version: of the key.
+    /// - Parameter version: the key's version, which determines the type of the record.
     init?(version: Int16, key: RawSpan, value: RawSpan?) throws(ProtocolError) {
         switch version {
         case 3:

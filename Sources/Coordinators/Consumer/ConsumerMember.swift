@@ -2,18 +2,18 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// How far a member is on the way to what it is to have. The numbers are those of the records.
+/// A member's progress towards its target assignment (KIP-848). The raw values are stored in records.
 ///
 ///     from        to          when
-///     stable      unrevoked   its target lacks what it has: it is told to give that back
-///     stable      unreleased  its target has what somebody else has still
-///     unrevoked   any         it has given all of it back
-///     unreleased  any         somebody else has given something back, or there is a newer target
+///     stable      unrevoked   the member owns partitions outside its target, and must revoke them
+///     stable      unreleased  its target has partitions that another member still owns
+///     unrevoked   any         the member has revoked all of these partitions
+///     unreleased  any         another member has released partitions, or there is a newer target
 enum ConsumerMemberState: Int8, CaseIterable, Sendable {
     case stable = 0
     case unrevoked = 1
     case unreleased = 2
-    /// Of a newer release; the member is to give up all it has.
+    /// A state written by a newer release. The member is reconciled again from the target epoch.
     case unknown = 127
 }
 
@@ -21,10 +21,10 @@ enum ConsumerMemberState: Int8, CaseIterable, Sendable {
 struct ConsumerMember: Equatable {
     typealias Classic = ConsumerGroupMemberMetadataValue.ClassicMemberMetadata
 
-    /// The epochs by which a member says that it comes or goes.
+    /// Special member epochs in a heartbeat: 0 joins the group, -1 leaves it.
     static let joiningEpoch: Int32 = 0
     static let leavingEpoch: Int32 = -1
-    /// A static member goes, and will be back.
+    /// The member epoch with which a static member leaves temporarily and keeps its assignment.
     static let pausingEpoch: Int32 = -2
 
     var id: String
@@ -32,34 +32,34 @@ struct ConsumerMember: Equatable {
     var rackID: String?
     var clientID = ""
     var clientHost = ""
-    /// Milliseconds; -1 where the member has not said.
+    /// The rebalance time-out in milliseconds; -1 if the member has not sent one.
     var rebalanceTimeout: Int32 = -1
-    /// Sorted.
+    /// The names of the subscribed topics, sorted.
     var topicNames: [String] = []
-    /// A regular expression for more of them.
+    /// A regular expression that subscribes to further topics.
     var pattern: String?
     var assignor: String?
-    /// Of a member that uses JoinGroup and SyncGroup.
+    /// The session time-out and protocols of a member that uses JoinGroup and SyncGroup; nil for others.
     var classic: Classic?
 
-    // What follows is in the record of its current assignment.
+    // The following fields are stored in the member's current assignment record.
 
     private(set) var epoch = joiningEpoch
     private(set) var previousEpoch: Int32 = -1
     var state = ConsumerMemberState.stable
-    /// What it may use.
+    /// The partitions that the member may consume.
     var assigned = PartitionSet()
-    /// What it has to give back, and may have still.
+    /// The partitions that the member must revoke, and may still be consuming.
     var revoking = PartitionSet()
 
     init(id: String) { self.id = id }
 
     var isClassic: Bool { classic != nil }
 
-    /// Whether it is away for a short time.
+    /// Whether this static member has left temporarily.
     var isPausing: Bool { epoch == Self.pausingEpoch }
 
-    /// Nobody else may have these.
+    /// The assigned partitions and those being revoked. No other member may be assigned any of them.
     var held: PartitionSet {
         if revoking.isEmpty { return assigned }
         var result = assigned
@@ -69,14 +69,15 @@ struct ConsumerMember: Equatable {
 
     func isReconciled(to target: Int32) -> Bool { state == .stable && epoch == target }
 
-    /// One whose answer was lost comes with the epoch before; that one stays known until there is a third.
+    /// Sets the member epoch and remembers the previous one, which the member will send again if it misses
+    /// the response with the new epoch.
     mutating func setEpoch(_ next: Int32) {
         if next == epoch { return }
         previousEpoch = epoch
         epoch = next
     }
 
-    /// A static member comes back in the place of the one that went.
+    /// Returns the state for a static member that rejoins as `id`: the same assignment, with reset epochs.
     func successor(_ id: String) -> ConsumerMember {
         var result = self
         result.id = id
@@ -96,8 +97,8 @@ struct ConsumerMember: Equatable {
         topicNames = value.subscribedTopicNames.sorted()
         pattern = value.subscribedTopicRegex.flatMap { $0.isEmpty ? nil : $0 }
         assignor = value.serverAssignor
-        // Every classic member has a protocol. Kafka leaves an empty structure out of the record, and
-        // releases of dmq up to ff5658d left out null.
+        // Treat classic metadata without protocols as absent, because every classic member has a protocol.
+        // Kafka omits an empty structure from the record, whereas dmq up to ff5658d omitted null.
         classic = value.classicMemberMetadata.flatMap { $0.supportedProtocols.isEmpty ? nil : $0 }
     }
 

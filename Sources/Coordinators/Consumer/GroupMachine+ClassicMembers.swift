@@ -2,9 +2,9 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Members of consumer groups that still use JoinGroup, SyncGroup, Heartbeat and LeaveGroup (KIP-848). Their
-/// epoch is their generation. A heartbeat tells them to join again when there is something to give back or
-/// to get, and joining is their step of reconciliation. There is no leader among them.
+/// Classic members of consumer groups, which still use JoinGroup, SyncGroup, Heartbeat and LeaveGroup
+/// (KIP-848). Their member epoch serves as the generation. When they have partitions to revoke or to receive,
+/// the heartbeat response makes them rejoin, and each join is one reconciliation step. None is group leader.
 extension GroupMachine {
     // MARK: JoinGroup
 
@@ -12,7 +12,7 @@ extension GroupMachine {
         _ joiner: Joiner, into group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse {
         if group.members.isEmpty {
-            // It goes; the client tries again, and finds none.
+            // Delete the empty consumer group. The client retries, and then creates a classic group.
             effects.records += group.tombstones.map { .consumer($0) }
             return joiner.refusal(.coordinatorLoadInProgress)
         }
@@ -32,7 +32,7 @@ extension GroupMachine {
         if joiner.instanceID != nil && known == nil && !joiner.memberID.isEmpty {
             return joiner.refusal(.unknownMemberID)
         }
-        // JoinGroup has no epoch: it would take away what a member of the other protocol has.
+        // JoinGroup has no epoch to check, so it must not take over a member that uses the KIP-848 protocol.
         if group.members[id]?.isClassic == false { return joiner.refusal(.unknownMemberID) }
         var draft = ConsumerGroupDraft(group)
         var member = draft[id] ?? ConsumerMember(id: id)
@@ -56,7 +56,7 @@ extension GroupMachine {
             leader: "", memberID: id)
     }
 
-    /// Whether there is a protocol that all classic members know.
+    /// Whether the joining member has a protocol that all other classic members support.
     private func isSupported(_ joiner: Joiner, _ group: ConsumerGroup) -> Bool {
         let own = group.members[joiner.memberID]?.classic
         let others = group.classicCount - (own == nil ? 0 : 1)
@@ -69,7 +69,7 @@ extension GroupMachine {
 
     // MARK: SyncGroup and Heartbeat
 
-    /// The classic member that asks.
+    /// Returns the classic member that sent a request. Throws if it is unknown or its instance ID is fenced.
     private func member(
         _ id: String, _ instance: String?, _ group: ConsumerGroup
     ) throws(GroupRefusal) -> ConsumerMember {
@@ -123,7 +123,8 @@ extension GroupMachine {
         return .rebalanceInProgress
     }
 
-    /// There is a newer target, or something to give back, or something to get that is free by now.
+    /// Whether a classic member must rejoin: the target assignment has changed or is about to, or the member
+    /// has partitions to revoke, or partitions that it waits for have been released.
     private func hasToJoin(
         _ member: ConsumerMember, _ group: ConsumerGroup, _ now: CoordinatorMoment
     ) -> Bool {
@@ -147,7 +148,7 @@ extension GroupMachine {
         var gone: [String] = []
         let answers = leaving.map { one in
             var code = ErrorCode.none
-            // An administrator knows the instance ID only.
+            // An administrator removes a static member by its instance ID, without a member ID.
             let isNamed = one.memberID.isEmpty && one.groupInstanceID != nil
             let id = isNamed ? one.groupInstanceID.flatMap { group.staticMembers[$0] } ?? "" : one.memberID
             do throws(GroupRefusal) {

@@ -1,12 +1,12 @@
 internal import Base
 internal import KafkaProtocol
 
-/// Consumer groups as administrators see them, and what they may do with offsets.
+/// Describing, listing and deleting consumer groups (KIP-848), and the checks and expiry of their offsets.
 extension GroupMachine {
-    /// The type that they are listed under (KIP-848).
+    /// The group type and protocol type of consumer groups (KIP-848), as in ListGroups.
     static let consumerType = "consumer"
 
-    /// What tells members of the two protocols apart in descriptions.
+    /// The member type in ConsumerGroupDescribe responses: which protocol a member uses.
     private enum MemberType: Int8 { case classic = 0, consumer }
 
     func describeConsumerGroup(_ id: String) -> ConsumerGroupDescribeResponse.DescribedGroup {
@@ -35,7 +35,7 @@ extension GroupMachine {
     private func described(_ partitions: PartitionSet) -> ConsumerGroupDescribeResponse.Assignment {
         ConsumerGroupDescribeResponse.Assignment(
             topicPartitions: partitions.sorted.compactMap { topic, numbers in
-                // A topic that is gone has no name.
+                // Omit deleted topics, whose names are no longer known.
                 surroundings.topic(id: topic).map {
                     ConsumerGroupDescribeResponse.TopicPartitions(
                         topicID: topic, topicName: $0.name, partitions: numbers)
@@ -70,9 +70,10 @@ extension GroupMachine {
 
     // MARK: Offsets
 
-    /// What speaks against a commit, in a transaction or not.
+    /// Validates the member and epoch of an offset commit, transactional or not. Returns nil if it is
+    /// allowed.
     func commitProblem(_ group: ConsumerGroup, _ one: Committer) -> ErrorCode? {
-        // Administrators, and transactions of producers that say nothing about a member.
+        // Allow commits without a member: by administrators to an empty group, and in transactions.
         if one.epoch < 0 && group.members.isEmpty || one.isInTransaction && !one.isNamed { return nil }
         guard let member = group.members[one.member] else { return .unknownMemberID }
         if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
@@ -84,7 +85,8 @@ extension GroupMachine {
         return member.isClassic ? .illegalGeneration : .staleMemberEpoch
     }
 
-    /// What speaks against a look at offsets; who does not say who it is may look.
+    /// Validates the member and epoch of an OffsetFetch request. A request without a member is always
+    /// allowed.
     func fetchProblem(_ request: OffsetFetchRequest.OffsetFetchRequestGroup) -> ErrorCode? {
         guard let group = consumerGroups[request.groupID] else { return nil }
         if request.memberID == nil && request.memberEpoch < 0 { return nil }
@@ -92,8 +94,8 @@ extension GroupMachine {
         return epochProblem(member, request.memberEpoch)
     }
 
-    /// Looks after the offsets of a group: those of topics that nobody reads go after their time, and the
-    /// group itself when there is nothing left of it.
+    /// Deletes a consumer group's offsets that have expired (only of unsubscribed topics) or belong to
+    /// deleted topics. Deletes the group too if it has no members and no offsets left.
     func sweep(_ group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         effects.isAtomic = false
         let all = offsets.sorted(of: group.id)

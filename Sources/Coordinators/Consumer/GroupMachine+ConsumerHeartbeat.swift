@@ -2,7 +2,7 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Why a request about a consumer group is refused.
+/// The error code and message with which a request about a consumer group is refused.
 struct GroupRefusal: Error {
     let code: ErrorCode
     let message: String
@@ -13,7 +13,7 @@ struct GroupRefusal: Error {
     }
 }
 
-/// ConsumerGroupHeartbeat: all that a member of a consumer group does (KIP-848).
+/// Handling of ConsumerGroupHeartbeat, with which members join, leave and get their assignments (KIP-848).
 extension GroupMachine {
     func heartbeat(
         _ request: ConsumerGroupHeartbeatRequest, _ caller: GroupCaller, random: UniqueID,
@@ -30,7 +30,7 @@ extension GroupMachine {
         }
     }
 
-    // MARK: What is asked
+    // MARK: Validation
 
     private func validate(
         _ request: ConsumerGroupHeartbeatRequest, _ caller: GroupCaller
@@ -45,7 +45,7 @@ extension GroupMachine {
         try require(request.instanceID != "", "InstanceId can't be empty.")
         try require(request.rackID != "", "RackId can't be empty.")
         let epoch = request.memberEpoch
-        // Since version 1 members make their IDs themselves.
+        // From version 1 on, the client generates its member ID, so it may be empty only in a version 0 join.
         try require(
             !request.memberID.isEmpty || epoch == ConsumerMember.joiningEpoch && caller.version == 0,
             "MemberId can't be empty.")
@@ -53,10 +53,9 @@ extension GroupMachine {
         try require(
             epoch != ConsumerMember.pausingEpoch || request.instanceID != nil, "InstanceId can't be null.")
         if epoch == ConsumerMember.joiningEpoch {
-            // Not a new member but one that takes itself for one that has joined, so it says only what has
-            // changed: librdkafka does so when the answer to its leaving comes after it has subscribed again.
-            // An invalid request is the end of a consumer. One that is fenced joins anew, with a whole
-            // heartbeat.
+            // An incremental heartbeat with epoch 0 comes from a client that believes it is still a member.
+            // librdkafka sends one if the response to its leave arrives after it has subscribed again.
+            // INVALID_REQUEST is fatal for a consumer, whereas a fenced one rejoins with a full heartbeat.
             if request.rebalanceTimeoutMilliseconds == -1 && request.topicPartitions == nil {
                 throw GroupRefusal(
                     .fencedMemberEpoch,
@@ -68,7 +67,7 @@ extension GroupMachine {
             try require(
                 request.topicPartitions?.isEmpty == true,
                 "TopicPartitions must be empty when (re-)joining.")
-            // Empty is fine: such a member reads nothing yet.
+            // An empty subscription is valid, but a missing one is not.
             try require(
                 request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil,
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
@@ -106,17 +105,17 @@ extension GroupMachine {
             id, request.instanceID, request.memberEpoch, owned, isJoining: isJoining, &draft)
         var updated = member
         updated.take(request, caller)
-        // The expression is looked at before anything is decided, so that a bad one changes nothing.
+        // Resolve the regular expression first, so that an invalid one leaves the group unchanged.
         if let pattern = updated.pattern, pattern != member.pattern { try resolve(pattern, &draft, now) }
         let isNewSubscription = draft.set(updated)
         bringUpToDate(&draft, isNewSubscription, now)
         let isKnown = member.epoch == request.memberEpoch
         let next = draft.reconcile(updated, owned: owned)
         note(next, before: member, in: request.groupID, now)
-        // What makes a group of another counts as a whole only.
+        // Creating or converting a group must be atomic: a crash must not leave half of the records.
         effects.isAtomic = consumerGroups[request.groupID] == nil
         effects.records += draft.records
-        // Only what the member may not know is told.
+        // Send the assignment only if the member may not have it: on a join, a full request or a change.
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
@@ -128,8 +127,8 @@ extension GroupMachine {
             assignment: isTold ? next.assigned.heartbeatAssignment : nil)
     }
 
-    /// News are told twice: a request that went astray and came late may have had the first answer, which
-    /// nobody reads.
+    /// Whether the response includes the assignment. Each change is sent twice, because the first response
+    /// may go to a delayed request that the client has already abandoned.
     private func tells(_ key: MemberKey, _ hasNews: Bool) -> Bool {
         if hasNews {
             toldTwice.remove(key)
@@ -138,10 +137,11 @@ extension GroupMachine {
         return toldTwice.insert(key).inserted
     }
 
-    /// 16 random bytes as Kafka's clients write them.
+    /// Formats 16 random bytes as a member ID, in the same way as Kafka's clients.
     private static func newConsumerID(_ random: UniqueID) -> String { random.description }
 
-    /// The member that asks, or a new one.
+    /// Returns the member that sent the heartbeat, or a new one if it is joining. Throws if it is unknown or
+    /// fenced, or if its instance ID is in use.
     private func member(
         _ id: String, _ instance: String?, _ epoch: Int32, _ owned: PartitionSet?, isJoining: Bool,
         _ draft: inout ConsumerGroupDraft
@@ -187,9 +187,10 @@ extension GroupMachine {
         GroupRefusal(.unknownMemberID, "Member \(id) is not a member of the group.")
     }
 
-    /// A member that comes with the epoch before, and with no more than it has, has lost an answer. Others
-    /// were given up, or are about to be: they have to begin anew. So has one that has said that it pauses,
-    /// whose epoch is below all.
+    /// Throws FENCED_MEMBER_EPOCH unless `epoch` is the member's current epoch. The previous epoch is
+    /// accepted too if the member owns only assigned partitions: it has just missed a response. A static
+    /// member that has left temporarily has the lowest possible epoch, so it is always fenced and must
+    /// rejoin.
     private func fence(
         _ member: ConsumerMember, _ epoch: Int32, _ owned: PartitionSet?
     ) throws(GroupRefusal) {
@@ -208,7 +209,8 @@ extension GroupMachine {
 
     // MARK: The group
 
-    /// The group as it is, a new one, or one that a classic group becomes.
+    /// Returns a draft for the existing consumer group, for a new one, or for one converted from a classic
+    /// group.
     private func draft(
         of id: String, isJoining: Bool, _ now: CoordinatorMoment, _ effects: inout Effects
     ) throws(GroupRefusal) -> ConsumerGroupDraft {
@@ -226,7 +228,7 @@ extension GroupMachine {
         return try upgrade(classic, now, &effects)
     }
 
-    /// After anything may have changed: topics, epoch, target.
+    /// Updates the draft's subscribed topics, group epoch and target assignment, as far as they are stale.
     func bringUpToDate(
         _ draft: inout ConsumerGroupDraft, _ isNewSubscription: Bool, _ now: CoordinatorMoment
     ) {
@@ -245,9 +247,9 @@ extension GroupMachine {
         }
     }
 
-    /// Whether the partitions may be divided anew. That takes time that grows with the members, so a large
-    /// group has it done less often, for all who have come and gone meanwhile; until then those who come have
-    /// nothing.
+    /// Whether the target assignment may be computed again now. The cost grows with the number of members, so
+    /// a large group waits between computations and handles several joins and leaves at once. New members
+    /// have no partitions until then.
     func mayAssign(_ group: ConsumerGroup, _ now: CoordinatorMoment) -> Bool {
         guard let last = group.lastAssignment else { return true }
         let excess = Int64(group.members.count - settings.promptConsumerCount)
@@ -260,7 +262,7 @@ extension GroupMachine {
 }
 
 extension ConsumerMember {
-    /// What the request says; what it leaves out stays.
+    /// Updates the member from a heartbeat. Fields that the request omits keep their values.
     mutating func take(_ request: ConsumerGroupHeartbeatRequest, _ caller: GroupCaller) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }

@@ -2,22 +2,23 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Members of consumer groups: how they go, and how long they may be silent.
+/// Removal of members from consumer groups (KIP-848), their time-outs, and reactions to topic changes.
 extension GroupMachine {
     struct MemberKey: Hashable {
         let group: String
         let member: String
     }
 
-    /// What is waited for of a member. Each may be waited for by itself.
+    /// The kinds of time-out of a member. They run independently, and each removes the member when it
+    /// expires.
     enum MemberWait: Hashable {
-        /// That it is heard of.
+        /// Waits for the member's next heartbeat (session time-out).
         case session
-        /// That it gives back what it is not to have.
+        /// Waits for the member to revoke partitions (rebalance time-out).
         case revocation
-        /// That a classic member joins again, as it was told to.
+        /// Waits for a classic member's JoinGroup after it got REBALANCE_IN_PROGRESS.
         case join
-        /// That a classic member asks for its assignment.
+        /// Waits for a classic member's SyncGroup after it has joined.
         case sync
     }
 
@@ -46,7 +47,7 @@ extension GroupMachine {
         }
         guard var member = group.members[id] else { throw Self.unknown(id) }
         if request.memberEpoch == ConsumerMember.pausingEpoch {
-            // Nobody else gets what it has until its session is over.
+            // A static member that leaves temporarily keeps its partitions until its session expires.
             var draft = ConsumerGroupDraft(group)
             member.setEpoch(ConsumerMember.pausingEpoch)
             member.state = .stable
@@ -62,8 +63,8 @@ extension GroupMachine {
             memberID: request.memberID, memberEpoch: request.memberEpoch)
     }
 
-    /// Takes members out; the others get what they had with their next heartbeats. Where only classic members
-    /// are left, the group becomes a classic one, if it may.
+    /// Removes members and bumps the group epoch; later heartbeats reassign their partitions. If only classic
+    /// members remain, converts the group to a classic group where the settings allow it.
     func remove(
         _ ids: [String], from group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) {
@@ -87,12 +88,13 @@ extension GroupMachine {
         surroundings.ownSettings(of: group).session ?? settings.consumerSession
     }
 
-    /// The member was heard of.
+    /// Restarts a member's session time-out.
     func touch(_ key: MemberKey, _ now: CoordinatorMoment, timeout: Int64? = nil) {
         wait(.session, key, timeout ?? session(of: key.group), now)
     }
 
-    /// What a member is after a heartbeat decides what is waited for.
+    /// Updates a member's time-outs after a heartbeat or join: restarts the session time-out, and starts or
+    /// stops the revocation time-out.
     func note(
         _ member: ConsumerMember, before: ConsumerMember, in group: String, _ now: CoordinatorMoment
     ) {
@@ -106,11 +108,11 @@ extension GroupMachine {
         }
     }
 
-    /// Counts from now, whatever was waited for before.
+    /// Starts one of a member's time-outs from now, replacing any earlier deadline of the same kind.
     func wait(_ wait: MemberWait, _ key: MemberKey, _ timeout: Int64, _ now: CoordinatorMoment) {
         let name = WaitKey(key: key, wait: wait)
         let deadline = now.deadline(after: timeout)
-        // A timer that comes before looks again; one that comes after is given up.
+        // Keep a timer that fires earlier, because it reschedules itself. A later one is superseded.
         if let timer = waits[name]?.timer, timer <= deadline {
             waits[name]?.deadline = deadline
         } else {
@@ -142,8 +144,8 @@ extension GroupMachine {
         remove([name.key.member], from: group, now, &effects)
     }
 
-    /// Members that nothing is waited for are given time to be heard of: after loading, and where the log did
-    /// not take what was to end them.
+    /// Starts the missing session and revocation time-outs of a group's members: after loading, and after the
+    /// log refused records that would have removed members.
     func beginSessions(_ group: ConsumerGroup, _ now: CoordinatorMoment) {
         for member in group.members.values.sorted(by: { $0.id < $1.id }) {
             let key = MemberKey(group: group.id, member: member.id)
@@ -158,8 +160,8 @@ extension GroupMachine {
 
     // MARK: Topics
 
-    /// Topics have come, gone, or got more partitions. Groups that may read them divide anew with the next
-    /// heartbeat of any member.
+    /// Reports topics that were created, deleted or given more partitions. Groups that may subscribe to them
+    /// update their assignment at the next heartbeat of any member.
     public func topicsChanged(_ names: NameSet) {
         for group in consumerGroups.values {
             if !group.patternCounts.isEmpty {
@@ -174,6 +176,7 @@ extension GroupMachine {
         }
     }
 
-    /// Beyond it all names are asked about, which costs as much.
+    /// The most changed topic names that a group tracks. Beyond that its regular expressions are matched
+    /// against all topics, which costs about the same.
     private static let changedNamesLimit = 1_000
 }

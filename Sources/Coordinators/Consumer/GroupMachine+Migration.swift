@@ -2,20 +2,21 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Groups change their protocol while they run (KIP-848): a classic group becomes a consumer group with the
-/// first member that sends heartbeats of that kind, and a classic one again when its last such member goes.
-/// The others stay members and keep what they have.
+/// Online migration between group protocols (KIP-848). A classic group becomes a consumer group when the
+/// first member joins with ConsumerGroupHeartbeat, and a classic group again when the last such member
+/// leaves. The other members stay in the group and keep their partitions.
 extension GroupMachine {
-    /// What a classic member has said and been given, in terms of topics.
+    /// A classic member with its decoded subscription and assignment.
     private struct Conversion {
         let member: ClassicMember
         let subscription: ConsumerProtocolSubscription
         var assigned: PartitionSet
     }
 
-    // MARK: Up
+    // MARK: Upgrade
 
-    /// A consumer group in the place of the classic one. Whoever waits in that is told to come again.
+    /// Converts a classic group to a consumer group. Waiting JoinGroup and SyncGroup requests get
+    /// REBALANCE_IN_PROGRESS, so that their members rejoin.
     func upgrade(
         _ classic: ClassicGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) throws(GroupRefusal) -> ConsumerGroupDraft {
@@ -66,7 +67,7 @@ extension GroupMachine {
                 guard let given = Self.assignment(member.assignment) else { return nil }
                 assigned = partitions(given.assignedPartitions.map { ($0.topic, $0.partitions) })
             }
-            // One whose leader was wrong about it does not keep what somebody else has too.
+            // If the group leader assigned a partition to several members, only the first one keeps it.
             assigned = assigned.subtracting(taken)
             taken.formUnion(assigned)
             result.append(Conversion(member: member, subscription: subscription, assigned: assigned))
@@ -95,10 +96,10 @@ extension GroupMachine {
         return draft.records
     }
 
-    // MARK: Down
+    // MARK: Downgrade
 
-    /// - Returns: the records that make a classic group of what is left without some members; nil where it
-    ///   has to stay a consumer group.
+    /// Returns the records that convert a consumer group, without the members in `gone`, to a classic group;
+    /// nil if it must stay a consumer group.
     func downgrade(
         _ group: ConsumerGroup, without gone: NameSet, _ now: CoordinatorMoment
     ) -> [GroupRecord]? {
@@ -107,7 +108,7 @@ extension GroupMachine {
             left.allSatisfy(\.isClassic), let chosen = Self.commonProtocol(left)
         else { return nil }
         let value = GroupMetadataValue(
-            // No leader: nobody has divided the partitions.
+            // A nil leader marks the group as converted, so that it rebalances even after a reload.
             protocolType: Self.consumerType, generation: group.epoch, protocol: chosen, leader: nil,
             currentStateTimestamp: now.wallClockMilliseconds,
             members: left.map { member in
@@ -121,7 +122,7 @@ extension GroupMachine {
         return group.tombstones.map { .consumer($0) } + [.classicGroup(group.id, value)]
     }
 
-    /// The first member's favourite among the protocols that all know.
+    /// The first member's most preferred protocol among those that all members support.
     private static func commonProtocol(_ members: [ConsumerMember]) -> String? {
         let known = members.map { NameSet($0.classic?.supportedProtocols.map(\.name) ?? []) }
         return members.first?.classic?.supportedProtocols.first { one in
@@ -129,19 +130,20 @@ extension GroupMachine {
         }?.name
     }
 
-    // MARK: What classic consumers say
+    // MARK: Subscriptions and assignments of classic consumers
 
     static func version(_ metadata: [UInt8]) -> Int16 {
         (try? MessageReader.leadingVersion(of: metadata.span.bytes)) ?? 0
     }
 
-    /// Protocols that every client has. What their members say beside topics and partitions is not missed.
+    /// The standard client-side assignors. Their user data can safely be dropped in a conversion.
     private static let builtInProtocols: Set = ["range", "roundrobin", "sticky", "cooperative-sticky"]
 
-    /// Nil where it cannot be read, or has something that only the members' own assignor understands.
+    /// Decodes a classic member's subscription. Returns nil if it is malformed, or has user data of a custom
+    /// assignor, which the coordinator cannot interpret.
     static func subscription(_ chosen: ClassicProtocol) -> ConsumerProtocolSubscription? {
         let bytes = chosen.metadata.span.bytes
-        // Newer versions add at the end.
+        // Newer versions only append fields, so decode them as the newest known version.
         let version = min(version(chosen.metadata), ConsumerProtocolSubscription.versions.upperBound)
         let read = try? ConsumerProtocolSubscription(
             decoding: bytes, version: version, from: MemoryLayout<Int16>.size)
@@ -156,7 +158,7 @@ extension GroupMachine {
             decoding: bytes.span.bytes, version: version, from: MemoryLayout<Int16>.size)
     }
 
-    /// Topics that are gone are left out.
+    /// Converts partitions by topic name to partitions by topic ID, omitting topics that do not exist.
     func partitions(_ named: [(String, [Int32])]) -> PartitionSet {
         PartitionSet(
             named.compactMap { name, numbers in
@@ -164,7 +166,7 @@ extension GroupMachine {
             })
     }
 
-    /// An assignment as classic consumers read it.
+    /// Encodes an assignment in the classic consumer protocol, for SyncGroup responses.
     func assignmentBytes(_ assigned: PartitionSet, _ version: Int16) -> [UInt8] {
         let value = ConsumerProtocolAssignment(
             assignedPartitions: assigned.sorted.compactMap { topic, numbers in

@@ -1,12 +1,15 @@
 internal import Base
 internal import KafkaProtocol
 
-/// Subscriptions by regular expressions (KIP-848): resolved here, so that all members read the same.
+/// Subscriptions by regular expression (KIP-848). The coordinator resolves them, so that all members agree on
+/// the matching topics.
 extension GroupMachine {
-    /// What matching all names may cost, about a tenth of a second; a name of usual length costs some dozens.
+    /// The most steps that matching an expression against all topic names may take: about 0.1 seconds. A
+    /// typical name takes a few dozen steps.
     private static let costLimit = 20_000_000
 
-    /// Finds out what an expression stands for that no member has brought before.
+    /// Finds and records the topics that match a regular expression, unless the group already knows it.
+    /// Throws if the expression is invalid or too costly.
     func resolve(
         _ pattern: String, _ draft: inout ConsumerGroupDraft, _ now: CoordinatorMoment
     ) throws(GroupRefusal) {
@@ -32,15 +35,15 @@ extension GroupMachine {
         return result
     }
 
-    /// Asks the expressions that members use about what they have not been asked about, and forgets those
-    /// that nobody uses.
+    /// Matches the group's regular expressions against the topics that have changed, and deletes the
+    /// expressions that no member uses.
     func updatePatterns(_ draft: inout ConsumerGroupDraft, _ now: CoordinatorMoment) {
         for pattern in draft.patterns.keys.sorted() where draft.patternCounts[pattern] == nil {
             draft.setPattern(pattern, nil, version: 0, timestamp: 0)
         }
         if draft.group.changedNames?.isEmpty == true { return }
         for pattern in draft.patternCounts.keys.sorted() {
-            // It was checked when the member brought it; what others have written may be beyond us.
+            // Skip an expression that does not compile: Kafka may have stored syntax that dmq lacks.
             guard var compiled = try? TopicPattern(pattern) else { continue }
             let known = draft.patterns[pattern]
             var names = known ?? []

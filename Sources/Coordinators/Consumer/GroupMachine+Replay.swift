@@ -1,19 +1,19 @@
 internal import KafkaProtocol
 
-/// Records of consumer groups, when they are read and when the log has taken them.
+/// Applies the records of consumer groups, both during replay and after an append.
 extension GroupMachine {
     func apply(_ record: ConsumerGroupRecord, _ now: CoordinatorMoment) {
         let id = record.group
         if let group = consumerGroups[id] {
             group.apply(record)
-            // The last of the group's records to go.
+            // The tombstone of the group epoch is the last one, and deletes the group.
             if case .group(_, nil) = record {
                 consumerGroups[id] = nil
                 if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }
             }
             return
         }
-        // Nothing is left that a tombstone could be of.
+        // Ignore a tombstone for a group that does not exist.
         guard record.hasValue else { return }
         let group = ConsumerGroup(id)
         group.apply(record)
@@ -21,7 +21,8 @@ extension GroupMachine {
         groups[id] = nil
     }
 
-    /// A consumer group has become a classic one; its members are to divide the partitions.
+    /// Installs a classic group that was converted from a consumer group: starts its members' sessions and
+    /// schedules a rebalance.
     func adopt(_ group: ClassicGroup, _ now: CoordinatorMoment) {
         groups[group.id] = group
         for place in group.members.all.indices {

@@ -1,6 +1,6 @@
 public import RecordFormat
 
-/// What a coordinator has to know of a topic.
+/// The topic metadata that a group coordinator needs: name, ID and partition count.
 public struct GroupTopic: Hashable, Sendable {
     public let name: String
     public let id: TopicID
@@ -13,12 +13,12 @@ public struct GroupTopic: Hashable, Sendable {
     }
 }
 
-/// The settings that a group has of its own (resource type "group" of IncrementalAlterConfigs). Milliseconds;
-/// nil where the group goes by the broker's.
+/// A group's overrides of broker settings (resource type "group" of IncrementalAlterConfigs), in
+/// milliseconds. Nil means that the broker's setting applies.
 public struct OwnGroupSettings: Hashable, Sendable {
-    /// `consumer.session.timeout.ms`
+    /// The group's session time-out (`consumer.session.timeout.ms`).
     public var session: Int64?
-    /// `consumer.heartbeat.interval.ms`
+    /// The group's heartbeat interval (`consumer.heartbeat.interval.ms`).
     public var heartbeat: Int64?
 
     public init(session: Int64? = nil, heartbeat: Int64? = nil) {
@@ -27,17 +27,17 @@ public struct OwnGroupSettings: Hashable, Sendable {
     }
 }
 
-/// The cluster as coordinators see it: an input of the state machine, like time. Whoever changes it tells the
-/// machine: `GroupMachine.topicsChanged`.
+/// The group coordinator's view of the cluster: topics and the settings of groups. When topics change, the
+/// owner must call `GroupMachine.topicsChanged`.
 public protocol GroupEnvironment: AnyObject {
-    /// Grows with every change; written down beside what a regular expression stood for.
+    /// Increases with every metadata change. Stored with the topics that a regular expression matched.
     var version: Int64 { get }
     func topic(named name: String) -> GroupTopic?
     func topic(id: TopicID) -> GroupTopic?
-    /// In any order.
+    /// The names of all topics, in no particular order.
     var topicNames: [String] { get }
     func ownSettings(of group: String) -> OwnGroupSettings
-    /// A group divides its partitions anew.
+    /// Called each time a group rebalances, for metrics.
     func noteRebalance()
 }
 
@@ -45,7 +45,7 @@ extension GroupEnvironment {
     public func noteRebalance() {}
 }
 
-/// Nothing there.
+/// An environment without topics or group settings.
 final class EmptyGroupEnvironment: GroupEnvironment {
     let version: Int64 = 0
     let topicNames: [String] = []

@@ -1,9 +1,9 @@
 internal import Base
 internal import RecordFormat
 
-/// Partitions of topics that go by their IDs.
+/// A set of topic partitions, with topics identified by ID.
 struct PartitionSet: Hashable, Sendable {
-    /// No topic without partitions.
+    /// The partition numbers by topic ID. Never contains an empty set.
     private(set) var topics: [TopicID: Set<Int32>] = [:]
 
     init() {}
@@ -58,7 +58,7 @@ struct PartitionSet: Hashable, Sendable {
         }
     }
 
-    /// By topic, then by number: the same set is always written in the same way.
+    /// The partitions sorted by topic ID and number, so that equal sets are always encoded the same way.
     var sorted: [(topic: TopicID, partitions: [Int32])] {
         topics.sorted { $0.key < $1.key }.map { ($0.key, $0.value.sorted()) }
     }

@@ -1,8 +1,8 @@
 internal import Base
 internal import RecordFormat
 
-/// Each topic by itself: its readers, static members first, get one run of neighbouring partitions each, the
-/// first of them one more where the count does not divide.
+/// The range assignor. For each topic, gives each subscriber one contiguous range of partitions, static
+/// members first. If the partitions do not divide evenly, the first subscribers get one more.
 enum RangeAssignment {
     static func assign(_ subject: AssignmentSubject) -> [PartitionSet] {
         var result = Array(repeating: PartitionSet(), count: subject.members.count)
@@ -21,7 +21,7 @@ enum RangeAssignment {
         return result
     }
 
-    /// Static members go by their instance IDs, which stay the same when they come back.
+    /// Orders static members first, by instance ID, so that they get the same ranges after a restart.
     private static func isBefore(
         _ left: AssignmentSubject.Member, _ right: AssignmentSubject.Member
     ) -> Bool {

@@ -1,17 +1,18 @@
 internal import RecordFormat
 
-/// The way of one member from what it has to what it is to have (KIP-848): first it gives back what it is not
-/// to have, then it goes on to the target's epoch and gets what others have given back, and later the rest.
+/// Moves a member from its current assignment to its target (KIP-848). The member first revokes the
+/// partitions outside its target. Then it advances to the target epoch, and gets its new partitions as their
+/// previous owners release them.
 struct Reconciliation {
     let target: PartitionSet
-    /// Of the target.
+    /// The epoch of the target assignment.
     let epoch: Int32
-    /// What the member says that it has; nil where it says nothing.
+    /// The partitions that the member reports as owned; nil if its request omits them.
     let owned: PartitionSet?
-    /// Whether no other member may have the partition.
+    /// Whether a partition is free: no other member owns it or is still revoking it.
     let isFree: (TopicID, Int32) -> Bool
 
-    /// The member one step on, or as it is where it cannot go on.
+    /// Returns the member after the next reconciliation step, or unchanged if it has to wait.
     func next(_ member: ConsumerMember) -> ConsumerMember {
         switch member.state {
         case .stable:
@@ -31,7 +32,7 @@ struct Reconciliation {
         let lost = member.assigned.subtracting(target)
         var next = member
         if !lost.isEmpty && mayOwn(lost) {
-            // It stays in its epoch until it has given them back.
+            // The member does not advance to the target epoch until it has revoked these partitions.
             next.state = .unrevoked
             next.setEpoch(memberEpoch)
             next.assigned = kept

@@ -1,16 +1,17 @@
 internal import Base
 internal import RecordFormat
 
-/// Even and sticky: a partition stays where it was to be unless another member has to have it for balance.
+/// The uniform assignor, which is balanced and sticky: a partition stays with its member unless the balance
+/// requires a move.
 ///
-/// When it is done, no member has two partitions more than another that reads the topic of one of them. Where
-/// all read the same, that means within one of each other.
+/// In the result, no member has two more partitions than another member that could take one of them. With
+/// equal subscriptions, the members' partition counts differ by at most one.
 struct UniformAssignment {
     private let subject: AssignmentSubject
     private(set) var result: [PartitionSet]
     /// How many partitions each member has.
     private var loads: [Int]
-    /// For each topic, who has each partition.
+    /// The index of the owning member, by topic index and partition; nil if unassigned.
     private var owners: [[Int?]]
     private let readers: [[Int]]
 
@@ -40,7 +41,8 @@ struct UniformAssignment {
         result[member].remove(subject.topics[topic].id, Int32(partition))
     }
 
-    /// What is still there, and is still read, stays with whom it was to be with.
+    /// Keeps each partition with its previous member, if it still exists and the member still subscribes to
+    /// it.
     private mutating func keep() {
         for (member, one) in subject.members.enumerated() {
             for topic in subject.subscriptions[one.subscription] {
@@ -54,8 +56,8 @@ struct UniformAssignment {
         }
     }
 
-    /// All read the same, so each one's share is known: what a member has above it is up for others. Those
-    /// that have most keep the one more that some may have.
+    /// With equal subscriptions, unassigns the partitions that members have above their even share. If the
+    /// partitions do not divide evenly, the members with the most keep one extra.
     private mutating func trim() {
         let total = subject.subscriptions[0].reduce(0) { $0 + owners[$1].count }
         let share = total / loads.count
@@ -68,7 +70,7 @@ struct UniformAssignment {
             larger -= larger > 0 ? 1 : 0
             var excess = loads[member] - own
             if excess <= 0 { continue }
-            // The last ones, so that what stays is a beginning.
+            // Unassign from the end, so that the member keeps its lowest partitions.
             for (topic, partitions) in result[member].sorted.reversed() {
                 guard let place = places[topic] else { continue }
                 for partition in partitions.reversed() where excess > 0 {
@@ -79,15 +81,15 @@ struct UniformAssignment {
         }
     }
 
-    /// What nobody has goes to the reader that has least. Topics with few readers come first, as they have
-    /// least choice.
+    /// Assigns each unassigned partition to the subscriber with the fewest partitions. Topics with few
+    /// subscribers come first, because they have the least choice.
     private mutating func fill() {
         let topics = owners.indices.sorted { (readers[$0].count, $0) < (readers[$1].count, $1) }
         var queue = DeadlineQueue<Int>()
         for topic in topics where !readers[topic].isEmpty {
             let free = owners[topic].indices.filter { owners[topic][$0] == nil }
             if free.isEmpty { continue }
-            // Where all read the same, one queue does for all topics.
+            // With equal subscriptions, one queue of members ordered by load serves all topics.
             if subject.subscriptions.count > 1 || queue.count == 0 {
                 queue = DeadlineQueue()
                 for member in readers[topic] { queue.add(member, at: Int64(loads[member])) }
@@ -100,8 +102,8 @@ struct UniformAssignment {
         }
     }
 
-    /// Moves partitions from readers of their topic that have many to such that have two less, until there
-    /// are none. Each move makes the sum of the squares of all loads smaller, so it ends.
+    /// Moves partitions to subscribers that have at least two fewer than the owner, until no such move is
+    /// left. This terminates because each move lowers the sum of the squared loads.
     private mutating func balance() {
         var isChanged = true
         while isChanged {

@@ -1,15 +1,15 @@
 internal import Base
 internal import KafkaProtocol
 
-/// What a classic group is doing, by Kafka's names.
+/// The state of a classic group, with Kafka's names.
 ///
 ///     from                 to                   when
 ///     Empty                PreparingRebalance   the first member joins
-///     PreparingRebalance   CompletingRebalance  all members have joined, or the time for it is over
-///     PreparingRebalance   Empty                nobody is left when it is over
+///     PreparingRebalance   CompletingRebalance  all members have joined, or the rebalance times out
+///     PreparingRebalance   Empty                no members are left at the end of the join phase
 ///     CompletingRebalance  Stable               the leader has sent the assignment
-///     CompletingRebalance  PreparingRebalance   a member joins, leaves or is gone
-///     Stable               PreparingRebalance   a member joins anew, leaves or is gone
+///     CompletingRebalance  PreparingRebalance   a member joins, leaves or times out
+///     Stable               PreparingRebalance   a member joins or rejoins, leaves or times out
 ///     any                  Dead                 the group is deleted
 enum ClassicGroupState: String, CaseIterable, Sendable {
     case empty = "Empty"
@@ -29,21 +29,21 @@ enum ClassicGroupState: String, CaseIterable, Sendable {
     }
 }
 
-/// A group whose members divide the partitions among themselves: the coordinator counts generations, finds a
-/// protocol that all know and a leader, and hands round what the leader has decided.
+/// A group of the classic protocol, in which a member assigns the partitions. The coordinator counts
+/// generations, selects a common protocol and a group leader, and distributes the leader's assignment.
 ///
-/// Without a protocol type nobody has joined it: it only stores offsets.
+/// A group without a protocol type has never had members, and only stores offsets.
 final class ClassicGroup {
-    /// What the timer of a rebalance that is being prepared does.
+    /// The kinds of timer that end the join phase of a rebalance.
     enum JoinTimer {
-        /// More time for the first members of an empty group.
+        /// The initial rebalance delay, which gives more members time to join a group that was empty.
         case initialDelay(milliseconds: Int64, remaining: Int64)
         case completion
     }
 
     let id: String
     private(set) var state = ClassicGroupState.empty
-    /// Since when it is in its state; milliseconds since the Unix epoch. Nil where the record did not say.
+    /// When the group entered its state, in milliseconds since the Unix epoch; nil if its record had no time.
     private(set) var stateTimestamp: Int64?
     private(set) var protocolType: String?
     private(set) var protocolName: String?
@@ -52,21 +52,22 @@ final class ClassicGroup {
     private(set) var members = ClassicMembers()
     /// IDs of static members by their instance IDs.
     private(set) var staticMembers: NameDictionary<String> = [:]
-    /// Those that were given an ID and are to come back with it (KIP-394), until when.
+    /// The member IDs that were handed out with MEMBER_ID_REQUIRED and have not joined yet, each with its
+    /// deadline (KIP-394).
     var pendingJoins: NameDictionary<Int64> = [:]
-    /// Those that have been told of the generation and have not asked for their assignment.
+    /// The members of the current generation that have not sent SyncGroup yet.
     var pendingSyncs: NameSet = []
-    /// How many members know a protocol.
+    /// The number of members that support each protocol.
     private var supporterCounts: NameDictionary<Int> = [:]
-    /// Members whose JoinGroup waits.
+    /// The number of members with a waiting JoinGroup request.
     private(set) var joiningCount = 0
-    /// A member has come since the initial delay was last begun.
+    /// Whether a member has joined since the initial rebalance delay was last started or extended.
     var hasNewMember = false
     var joinTimer: (serial: UInt64, kind: JoinTimer)?
     var syncTimer: UInt64?
-    /// The log has a record of it.
+    /// Whether the log has a record of this group, so that deleting it needs a tombstone.
     var isRecorded = false
-    /// It comes from a consumer group, and its members have yet to divide the partitions.
+    /// Whether the group was loaded from the record of a converted consumer group, and so needs a rebalance.
     let isUndivided: Bool
 
     init(_ id: String, _ now: CoordinatorMoment) {
@@ -75,7 +76,7 @@ final class ClassicGroup {
         stateTimestamp = now.wallClockMilliseconds
     }
 
-    /// As the log has it.
+    /// Restores a group from its record in the log.
     init(_ id: String, _ value: GroupMetadataValue) {
         self.id = id
         isUndivided = value.leader == nil && !value.members.isEmpty
@@ -99,7 +100,7 @@ final class ClassicGroup {
         if !members.isEmpty && leaderID.map(members.contains) != true { leaderID = members.all.first?.id }
     }
 
-    /// As the log is to have it.
+    /// The record that stores the group's current state.
     var record: GroupRecord {
         .classicGroup(
             id,
@@ -124,7 +125,7 @@ final class ClassicGroup {
         stateTimestamp = now.wallClockMilliseconds
     }
 
-    /// Begins a generation with the members that there are, or none.
+    /// Starts the next generation with the current members. Without members, the group becomes empty.
     func beginGeneration(_ now: CoordinatorMoment) {
         generation = generation == .max ? 1 : generation + 1
         pendingSyncs.removeAll()
@@ -139,14 +140,15 @@ final class ClassicGroup {
 
     var hasAllJoined: Bool { joiningCount == members.count && pendingJoins.isEmpty }
 
-    /// How long a rebalance may take: as long as the slowest member wants.
+    /// The group's rebalance time-out: the largest one among its members.
     var rebalanceTimeout: Int64 { members.all.reduce(0) { max($0, $1.rebalanceTimeout) } }
 
     var usesConsumerProtocol: Bool { protocolType == "consumer" }
 
     // MARK: Members
 
-    /// - Parameter type: of the member's protocols; the first member's becomes the group's.
+    /// Adds a member.
+    /// - Parameter type: the member's protocol type. The first member's type becomes the group's.
     func add(_ member: ClassicMember, type: String) {
         if members.isEmpty { protocolType = type }
         if let instance = member.instanceID { staticMembers[instance] = member.id }
@@ -157,7 +159,8 @@ final class ClassicGroup {
         members.add(member)
     }
 
-    /// - Returns: the member, whose requests may wait still.
+    /// Removes a member, and chooses another group leader if necessary.
+    /// - Returns: the removed member, whose JoinGroup or SyncGroup may still need a response.
     @discardableResult
     func remove(_ id: String) -> ClassicMember? {
         pendingSyncs.remove(id)
@@ -169,7 +172,7 @@ final class ClassicGroup {
         return member
     }
 
-    /// A static member has come back, and goes by another ID.
+    /// Gives the static member at index `place` the new member ID with which it has rejoined.
     func rename(_ place: Int, to id: String) {
         let old = members[place].id
         if let instance = members[place].instanceID { staticMembers[instance] = id }
@@ -191,13 +194,13 @@ final class ClassicGroup {
         }
     }
 
-    /// The member waits for the others.
+    /// Stores a member's JoinGroup request, which waits until the other members have joined.
     func park(_ token: ReplyToken, joining place: Int) {
         if members[place].joining == nil { joiningCount += 1 }
         members[place].joining = token
     }
 
-    /// Takes the JoinGroup that waits.
+    /// Removes and returns the token of a member's waiting JoinGroup request, if any.
     func takeJoining(_ place: Int) -> ReplyToken? {
         guard let token = members[place].joining else { return nil }
         members[place].joining = nil
@@ -207,7 +210,8 @@ final class ClassicGroup {
 
     func update(_ place: Int, _ body: (inout ClassicMember) -> Void) { body(&members[place]) }
 
-    /// What speaks against one who says that it is the member.
+    /// Validates the member ID and instance ID of a request. Returns the error code, or nil if they are
+    /// valid.
     func problem(_ memberID: String, _ instanceID: String?) -> ErrorCode? {
         if let instanceID {
             guard let known = staticMembers[instanceID] else { return .unknownMemberID }
@@ -218,21 +222,22 @@ final class ClassicGroup {
 
     // MARK: Protocols
 
-    /// Whether one that knows these protocols can be a member.
+    /// Whether a member with these protocols can join: the protocol type must be the group's, and all members
+    /// must support at least one of the protocols.
     func supports(_ type: String, _ protocols: [ClassicProtocol]) -> Bool {
         if type.isEmpty || protocols.isEmpty { return false }
         if members.isEmpty { return true }
         return type == protocolType && protocols.contains { supporterCounts[$0.name] == members.count }
     }
 
-    /// Of the protocols that all members know, the one that most of them prefer.
+    /// The protocol that most members prefer, among those that all members support.
     var selectedProtocol: String? {
         let candidates = NameSet(supporterCounts.lazy.filter { $0.value == self.members.count }.map(\.key))
         var votes: NameDictionary<Int> = [:]
         for member in members.all {
             if let vote = member.vote(candidates) { votes[vote, default: 0] += 1 }
         }
-        // The name decides between equals, so that the same members always get the same.
+        // Break ties by name, so that the same members always get the same protocol.
         return votes.max { ($0.value, ExactName($1.key)) < ($1.value, ExactName($0.key)) }?.key
     }
 }

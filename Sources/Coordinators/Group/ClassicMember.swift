@@ -1,7 +1,7 @@
 internal import KafkaProtocol
 
-/// A way of dividing the partitions that a member of a classic group knows, and what it says about itself
-/// in it.
+/// A protocol (client-side assignor) that a classic member supports, with the member's metadata for it, such
+/// as its subscription.
 struct ClassicProtocol: Hashable {
     let name: String
     let metadata: [UInt8]
@@ -10,39 +10,39 @@ struct ClassicProtocol: Hashable {
 /// A member of a classic group.
 struct ClassicMember {
     var id: String
-    /// Of a static member (KIP-345).
+    /// The `group.instance.id` of a static member (KIP-345); nil for a dynamic member.
     let instanceID: String?
     let clientID: String
     let clientHost: String
-    /// Milliseconds.
+    /// The time that the member may take to rejoin during a rebalance, in milliseconds.
     var rebalanceTimeout: Int64
-    /// Milliseconds.
+    /// The time without a heartbeat after which the member is removed, in milliseconds.
     var sessionTimeout: Int64
-    /// In the order in which it prefers them.
+    /// The protocols that the member supports, in order of preference.
     var protocols: [ClassicProtocol]
     var assignment: [UInt8] = []
 
-    // What follows is in no record.
+    // The following state is kept only in memory, not in records.
 
-    /// It has not been told of its membership: nobody sends heartbeats for it.
+    /// Whether the member still waits for its first JoinGroup response, and so sends no heartbeats yet.
     var isNew = false
-    /// Its JoinGroup that waits for the others.
+    /// The member's JoinGroup request, while it waits for the other members to join.
     var joining: ReplyToken?
-    /// Its SyncGroup that waits for the leader's.
+    /// The member's SyncGroup request, while it waits for the leader's assignment.
     var syncing: ReplyToken?
-    /// When it counts as gone, unless it is heard of; monotonic milliseconds.
+    /// When the member's session expires unless a heartbeat arrives, in monotonic milliseconds.
     var deadline: Int64 = 0
-    /// The earliest timer that looks after the deadline; others have no say.
+    /// When the member's active session timer fires. Timers with any other time are stale and are ignored.
     var timer: Int64?
 
     func metadata(_ name: String?) -> [UInt8] { protocols.first { $0.name == name }?.metadata ?? [] }
 
-    /// The first of its protocols that is among `candidates`.
+    /// The member's most preferred protocol among `candidates`.
     func vote(_ candidates: NameSet) -> String? { protocols.first { candidates.contains($0.name) }?.name }
 }
 
-/// The members of a group by ID. Taking one out moves the last into its place, so nothing depends on how
-/// many there are.
+/// The members of a classic group, accessible by ID and by index. Removal moves the last member into the gap,
+/// so that it takes constant time.
 struct ClassicMembers {
     private(set) var all: [ClassicMember] = []
     private var places: NameDictionary<Int> = [:]
@@ -78,7 +78,7 @@ struct ClassicMembers {
         return member
     }
 
-    /// The member at `place` is known by another ID from here on.
+    /// Changes the ID of the member at index `place`.
     mutating func rename(_ place: Int, _ id: String) {
         places[all[place].id] = nil
         all[place].id = id

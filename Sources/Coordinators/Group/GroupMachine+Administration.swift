@@ -1,7 +1,7 @@
 internal import Base
 internal import KafkaProtocol
 
-/// DescribeGroups, ListGroups and DeleteGroups.
+/// Handling of DescribeGroups, ListGroups and DeleteGroups.
 extension GroupMachine {
     func describe(_ id: String, _ caller: GroupCaller) -> DescribeGroupsResponse.DescribedGroup {
         guard let group = groups[id] else {
@@ -23,13 +23,13 @@ extension GroupMachine {
                 DescribeGroupsResponse.DescribedGroupMember(
                     memberID: member.id, groupInstanceID: member.instanceID, clientID: member.clientID,
                     clientHost: member.clientHost,
-                    // Between two generations there is no metadata that would hold.
+                    // During a rebalance, metadata and assignments are not valid, so they are left empty.
                     memberMetadata: isStable ? member.metadata(group.protocolName) : [],
                     memberAssignment: isStable ? member.assignment : [])
             })
     }
 
-    /// The type that classic groups are listed under (KIP-848).
+    /// The group type of classic groups in ListGroups (KIP-848).
     private static let classicType = "classic"
 
     func list(states: [String], types: [String]) -> ListGroupsResponse {

@@ -1,8 +1,9 @@
 internal import KafkaProtocol
 
-/// What clients cannot make a coordinator keep.
+/// Limits on the groups that clients can create, which bound the coordinator's memory.
 extension GroupMachine {
-    /// Why a request is refused that would make one group too many, or one with a name that is none.
+    /// The error for a request that would create a group with too long an ID, or exceed the maximum number of
+    /// groups; nil if the request is within the limits.
     func problem(of request: GroupRequest) -> ErrorCode? {
         let id: String
         switch request {

@@ -1,7 +1,7 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// One who wants to be a member.
+/// A JoinGroup request in normalized form, with its caller and reply token.
 struct Joiner {
     let groupID: String
     let memberID: String
@@ -24,7 +24,7 @@ struct Joiner {
             names.insert($0.name).inserted ? ClassicProtocol(name: $0.name, metadata: $0.metadata) : nil
         }
         sessionTimeout = Int64(request.sessionTimeoutMilliseconds)
-        // Before version 1 there was one time-out for both.
+        // JoinGroup version 0 has no rebalance time-out, so the session time-out is used instead.
         rebalanceTimeout =
             caller.version == 0 ? sessionTimeout : Int64(max(request.rebalanceTimeoutMilliseconds, 0))
         self.caller = caller
@@ -32,10 +32,11 @@ struct Joiner {
         self.random = random
     }
 
-    /// An ID that nobody has.
+    /// A new unique member ID: the instance ID or client ID, followed by a random UUID.
     var newID: String { "\(instanceID ?? caller.clientID)-\(random.hyphenated)" }
 
-    /// Whether the client comes back with the ID that it is given (KIP-394).
+    /// Whether a first join gets MEMBER_ID_REQUIRED, so that the client joins again with its new ID
+    /// (KIP-394).
     var knowsPendingJoins: Bool { caller.version >= 4 && instanceID == nil }
 
     func member(_ id: String) -> ClassicMember {
@@ -51,7 +52,7 @@ struct Joiner {
 }
 
 extension UniqueID {
-    /// As UUIDs are written: 36 characters (RFC 4122).
+    /// The ID in the standard UUID format of 36 characters (RFC 4122).
     var hyphenated: String {
         let digits = Array((Self.hexadecimal(high) + Self.hexadecimal(low)).utf8)
         var text: [UInt8] = []
@@ -69,12 +70,14 @@ extension UniqueID {
     }
 }
 
-/// JoinGroup.
+/// Handling of JoinGroup for classic groups.
 extension GroupMachine {
-    /// One who has not been told of its membership cannot send heartbeats; its JoinGroup counts for so long.
+    /// The session time-out in milliseconds of a new member that waits for its first JoinGroup response, and
+    /// so cannot send heartbeats.
     static let newMemberTimeout: Int64 = 300_000
 
-    /// - Returns: the answer where it is known at once.
+    /// Handles a JoinGroup request.
+    /// - Returns: the response if it is immediate; nil if it is sent through the reply token, now or later.
     func join(
         _ joiner: Joiner, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse? {
@@ -141,7 +144,7 @@ extension GroupMachine {
         _ group: ClassicGroup, _ joiner: Joiner, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse? {
         if group.pendingJoins[joiner.memberID] != nil {
-            // Static members are never asked to come back.
+            // Static members never get MEMBER_ID_REQUIRED, so a pending member ID cannot be theirs.
             if joiner.instanceID != nil { return joiner.refusal(.unknownMemberID) }
             add(group, joiner.memberID, joiner, now, &effects)
             return nil
@@ -154,7 +157,7 @@ extension GroupMachine {
         let isLeader = group.leaderID == joiner.memberID
         switch group.state {
         case .completingRebalance where isUnchanged:
-            // The answer was lost on its way: it gets the same again.
+            // The member has probably missed its JoinGroup response, so send the same one again.
             return generation(of: group, for: joiner.memberID)
         case .stable where isUnchanged && !isLeader:
             return generation(of: group, for: joiner.memberID)
@@ -166,7 +169,8 @@ extension GroupMachine {
         }
     }
 
-    /// A JoinGroup that waits already is answered: its client has asked again.
+    /// Updates a rejoining member's protocols and time-outs, and lets its request wait for the rebalance. An
+    /// earlier JoinGroup of the member that still waits gets REBALANCE_IN_PROGRESS.
     private func renew(_ group: ClassicGroup, _ place: Int, _ joiner: Joiner, _ effects: inout Effects) {
         if let old = group.takeJoining(place) {
             effects.answer(old, .join(joiner.refusal(.rebalanceInProgress)))
@@ -191,15 +195,15 @@ extension GroupMachine {
         prepareOrComplete(group, now, &effects)
     }
 
-    /// A static member has come back under another ID (KIP-345). Nobody else hears of it unless it knows
-    /// other protocols than before.
+    /// Replaces a static member that rejoins with a new member ID (KIP-345). A stable group does not
+    /// rebalance, unless the member's protocols change the group's selected protocol.
     private func replace(
         _ group: ClassicGroup, _ place: Int, _ id: String, _ joiner: Joiner, _ now: CoordinatorMoment,
         _ effects: inout Effects
     ) -> JoinGroupResponse? {
         let old = group.members[place]
         let oldLeader = group.leaderID ?? ""
-        // Whoever is still asking under the old ID is an impostor now.
+        // Fence the requests that still wait under the old member ID.
         if let token = group.takeJoining(place) {
             effects.answer(token, .join(JoinGroupResponse(errorCode: .fencedInstanceID, memberID: old.id)))
         }
@@ -222,7 +226,8 @@ extension GroupMachine {
             if joiner.caller.version >= 9 {
                 response.skipAssignment = group.leaderID == id
             } else {
-                // As long as it takes another for the leader it makes no assignment, which nobody wants.
+                // Older clients lack skipAssignment. Report the old leader ID, so that the member does not
+                // consider itself the leader and compute an assignment that would be ignored.
                 response.leader = oldLeader
                 response.members = []
             }
@@ -233,7 +238,7 @@ extension GroupMachine {
         return nil
     }
 
-    /// What a member is told of the generation.
+    /// The JoinGroup response for the current generation. Only the leader's response lists the members.
     func generation(of group: ClassicGroup, for memberID: String) -> JoinGroupResponse {
         let isLeader = group.leaderID == memberID
         return JoinGroupResponse(

@@ -1,6 +1,6 @@
 internal import KafkaProtocol
 
-/// SyncGroup, Heartbeat and LeaveGroup.
+/// Handling of SyncGroup, Heartbeat and LeaveGroup.
 extension GroupMachine {
     // MARK: SyncGroup
 
@@ -45,14 +45,14 @@ extension GroupMachine {
         }
     }
 
-    /// The leader has decided: from here on the group is stable, and whoever waits gets its assignment.
+    /// Stores the group leader's assignment, makes the group stable and responds to all waiting SyncGroups.
     private func takeAssignments(
         _ assignments: [SyncGroupRequest.SyncGroupRequestAssignment], _ group: ClassicGroup,
         _ now: CoordinatorMoment, _ effects: inout Effects
     ) {
         for place in group.members.all.indices { group.update(place) { $0.assignment = [] } }
         for one in assignments {
-            // One who has gone meanwhile needs none.
+            // Skip assignments for members that have left in the meantime.
             guard let place = group.members.place(of: one.memberID) else { continue }
             group.update(place) { $0.assignment = one.assignment }
         }
@@ -102,7 +102,7 @@ extension GroupMachine {
         _ effects: inout Effects
     ) -> LeaveGroupResponse {
         if request.groupID.isEmpty { return LeaveGroupResponse(errorCode: .invalidGroupID) }
-        // Before version 3 one member left at a time.
+        // Before version 3, a LeaveGroup request names a single member.
         let leaving =
             caller.version >= 3
             ? request.members : [LeaveGroupRequest.MemberIdentity(memberID: request.memberID)]
@@ -129,7 +129,7 @@ extension GroupMachine {
         guard let group = groups[groupID] else { return .unknownMemberID }
         var id = one.memberID
         if id.isEmpty, let instance = one.groupInstanceID {
-            // As an administrator does it, who knows the name only.
+            // An administrator removes a static member by its instance ID, without a member ID.
             guard let known = group.staticMembers[instance] else { return .unknownMemberID }
             id = known
         } else if group.pendingJoins[id] != nil {

@@ -1,9 +1,9 @@
 internal import Base
 internal import KafkaProtocol
 
-/// From one generation to the next.
+/// Rebalances of classic groups: the join phase, the start of a generation, and session time-outs.
 extension GroupMachine {
-    /// Begins a rebalance, or ends the one that is being prepared when nobody is missing.
+    /// Starts a rebalance, or completes the join phase of the current one if all members have joined.
     func prepareOrComplete(_ group: ClassicGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         switch group.state {
         case .empty, .stable, .completingRebalance: prepareRebalance(group, now, &effects)
@@ -13,7 +13,7 @@ extension GroupMachine {
     }
 
     func prepareRebalance(_ group: ClassicGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
-        // Assignments that are not given out are never given out.
+        // A new rebalance cancels the unfinished one: clear its assignments and fail waiting SyncGroups.
         if group.state == .completingRebalance { takeBackAssignments(group, now, &effects) }
         group.syncTimer = nil
         let isFirst = group.state == .empty
@@ -39,7 +39,7 @@ extension GroupMachine {
             guard let token = group.members[place].syncing else { continue }
             group.update(place) { $0.syncing = nil }
             effects.answer(token, .sync(SyncGroupResponse(errorCode: .rebalanceInProgress)))
-            // While it waited for us nobody counted the time of its session.
+            // Restart the session, because it could not expire while the SyncGroup request was waiting.
             touch(group, place, group.members[place].sessionTimeout, now)
         }
     }
@@ -57,7 +57,7 @@ extension GroupMachine {
         group.joinTimer = nil
         guard group.state == .preparingRebalance else { return }
         if case .initialDelay(let delay, let remaining) = timer.kind, group.hasNewMember, remaining > 0 {
-            // More members may follow the one that came.
+            // A member joined during the initial delay, so extend the delay: more may follow.
             group.hasNewMember = false
             let next = min(settings.initialRebalanceDelay, remaining)
             schedule(
@@ -68,21 +68,22 @@ extension GroupMachine {
         }
     }
 
-    /// The delay before the first generation is waited for in any case.
+    /// Completes the join phase if all members have joined, but never before the initial rebalance delay
+    /// ends.
     func completeIfAllJoined(_ group: ClassicGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         if case .initialDelay = group.joinTimer?.kind { return }
         if group.state == .preparingRebalance && group.hasAllJoined { completeJoin(group, now, &effects) }
     }
 
-    /// Whoever has not joined by now is no member any more, but for static members, which stay until their
-    /// session is over.
+    /// Ends the join phase and starts the next generation. Dynamic members that have not rejoined are
+    /// removed; static members stay until their sessions expire.
     private func completeJoin(_ group: ClassicGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         group.joinTimer = nil
         for member in group.members.all where member.joining == nil && member.instanceID == nil {
             group.remove(member.id)
         }
         if !group.members.isEmpty && !electLeader(group) {
-            // Static members only, none of which is there: they may come until their sessions end.
+            // Only static members remain and none has rejoined. Keep waiting until their sessions expire.
             return schedule(group, .completion, after: group.rebalanceTimeout, now)
         }
         group.beginGeneration(now)
@@ -106,7 +107,7 @@ extension GroupMachine {
             .sync(group: group.id, serial: serial), at: now.deadline(after: group.rebalanceTimeout))
     }
 
-    /// The leader has to be one who is there.
+    /// Makes sure that the group leader is a member that has rejoined. Returns false if there is none.
     private func electLeader(_ group: ClassicGroup) -> Bool {
         if let leader = group.leaderID, group.members[leader]?.joining != nil { return true }
         guard let other = group.members.all.first(where: { $0.joining != nil }) else { return false }
@@ -114,7 +115,7 @@ extension GroupMachine {
         return true
     }
 
-    /// Members that have not asked for their assignment are gone.
+    /// Handles the SyncGroup time-out: removes the members that have not sent SyncGroup, and rebalances.
     func syncTimer(_ id: String, _ serial: UInt64, _ now: CoordinatorMoment, _ effects: inout Effects) {
         guard let group = groups[id], group.syncTimer == serial else { return }
         group.syncTimer = nil
@@ -126,7 +127,7 @@ extension GroupMachine {
 
     // MARK: Sessions
 
-    /// The member is there, and counts as gone only after `timeout` more milliseconds.
+    /// Restarts a member's session, which then expires after `timeout` milliseconds.
     func touch(_ group: ClassicGroup, _ place: Int, _ timeout: Int64, _ now: CoordinatorMoment) {
         let deadline = now.deadline(after: timeout)
         var isNeeded = false
@@ -135,7 +136,7 @@ extension GroupMachine {
             isNeeded = $0.timer.map { $0 > deadline } ?? true
             if isNeeded { $0.timer = deadline }
         }
-        // Otherwise the timer that there is comes before, and looks again.
+        // No new timer is needed if the existing one fires earlier, because that one reschedules itself.
         if isNeeded { schedule(.session(group: group.id, member: group.members[place].id), at: deadline) }
     }
 
@@ -152,7 +153,8 @@ extension GroupMachine {
             group.update(place) { $0.timer = member.deadline }
             return schedule(.session(group: id, member: memberID), at: member.deadline)
         }
-        // Whoever is waiting for us is there; its time begins with its answer.
+        // A member with a waiting JoinGroup or SyncGroup does not expire. Its session restarts at the
+        // response.
         if !member.isNew && (member.joining != nil || member.syncing != nil) { return }
         expel(group, memberID, now, &effects)
     }
@@ -166,7 +168,7 @@ extension GroupMachine {
         completeIfAllJoined(group, now, &effects)
     }
 
-    /// Takes a member out, and has the others divide its partitions.
+    /// Removes a member, fails its waiting requests, and rebalances the remaining members.
     func expel(
         _ group: ClassicGroup, _ memberID: String, _ now: CoordinatorMoment, _ effects: inout Effects
     ) {

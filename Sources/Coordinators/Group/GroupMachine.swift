@@ -2,32 +2,34 @@ internal import Base
 public import KafkaProtocol
 public import RecordFormat
 
-/// The groups of one partition of `__consumer_offsets` with their members and offsets.
+/// The group coordinator's state machine for one partition of `__consumer_offsets`: groups, members and
+/// committed offsets.
 public final class GroupMachine: CoordinatorMachine {
-    /// What it is asked.
+    /// The requests that the group coordinator handles.
     public typealias Request = GroupRequest
-    /// What it writes.
+    /// The records that the group coordinator writes to `__consumer_offsets`.
     public typealias Record = GroupRecord
-    /// Others do nothing for it.
+    /// The group coordinator gives no orders to other components.
     public typealias Order = Never
 
-    /// May be changed at any time; what has begun goes on as it was.
+    /// The coordinator's settings. They may change at any time; running timers keep their deadlines.
     public var settings: GroupSettings
-    /// Classic groups, and those that only store offsets. No ID is among the consumer groups too.
+    /// Classic groups by ID, including groups that only store offsets. No ID is also in `consumerGroups`.
     var groups: NameDictionary<ClassicGroup> = [:]
     var consumerGroups: NameDictionary<ConsumerGroup> = [:]
-    /// What is waited for of members of consumer groups: until when, and the timer that looks after it.
+    /// The running time-outs of consumer group members: each one's deadline, and when its timer fires.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
-    /// Members of consumer groups that have been told twice what they have.
+    /// The consumer group members that have been sent their current assignment twice, and need it no more.
     var toldTwice: Set<MemberKey> = []
     let surroundings: any GroupEnvironment
     var offsets = OffsetTable()
     private(set) var deadlines = DeadlineQueue<GroupTimer>()
     private var nextSerial: UInt64 = 0
-    /// Groups that the look after expired offsets, which is under way, has yet to come to.
+    /// The groups that the current check for expired offsets has not processed yet.
     var unswept: [String] = []
 
-    /// - Parameter surroundings: nil for a cluster without topics.
+    /// Creates a coordinator without groups.
+    /// - Parameter surroundings: the source of topics and group settings; nil for a cluster without topics.
     public init(_ settings: GroupSettings, surroundings: (any GroupEnvironment)? = nil) {
         self.settings = settings
         self.surroundings = surroundings ?? EmptyGroupEnvironment()
@@ -36,13 +38,13 @@ public final class GroupMachine: CoordinatorMachine {
     /// How many groups there are.
     public var groupCount: Int { groups.count + consumerGroups.count }
 
-    /// How many consumers the groups have.
+    /// The total number of members in all groups.
     public var memberCount: Int {
         groups.values.reduce(0) { $0 + $1.members.count }
             + consumerGroups.values.reduce(0) { $0 + $1.members.count }
     }
 
-    /// All offsets that groups have committed, in any order.
+    /// Calls `body` for each committed offset of each group, in no particular order.
     public func forEachOffset(_ body: (OffsetKey, Offset) -> Void) { offsets.forEach(body) }
 
     // MARK: Records
@@ -64,7 +66,7 @@ public final class GroupMachine: CoordinatorMachine {
         }
     }
 
-    /// While the log is read, nothing has a time.
+    /// The placeholder time that is used while the log is replayed.
     private static let loading = CoordinatorMoment(monotonicMilliseconds: 0, wallClockMilliseconds: 0)
 
     public func appended(_ records: [GroupRecord], _ now: CoordinatorMoment) {
@@ -87,7 +89,7 @@ public final class GroupMachine: CoordinatorMachine {
         if let group = groups[id], !group.members.isEmpty || value.members.isEmpty {
             group.isRecorded = true
         } else {
-            // It was a consumer group.
+            // The record converts a consumer group into this classic group.
             adopt(ClassicGroup(id, value), now)
         }
     }
@@ -97,12 +99,12 @@ public final class GroupMachine: CoordinatorMachine {
         offsets.set(key, committed)
     }
 
-    /// Where there is no group, there is one that only stores offsets.
+    /// Creates a group that only stores offsets (a "simple" group), unless a group with this ID exists.
     private func makeSimple(_ id: String, _ now: CoordinatorMoment) {
         if groups[id] == nil && consumerGroups[id] == nil { groups[id] = ClassicGroup(id, now) }
     }
 
-    /// The offset counts when the transaction is committed.
+    /// Stores an offset as pending until the producer's transaction ends.
     private func hold(
         _ key: OffsetKey, _ committed: CommittedOffset, by producer: ProducerID, _ now: CoordinatorMoment
     ) {
@@ -121,24 +123,26 @@ public final class GroupMachine: CoordinatorMachine {
     private func forget(_ id: String, _ now: CoordinatorMoment) {
         guard let group = groups.removeValue(forKey: id) else { return }
         group.transition(to: .dead, now)
-        // Offsets that are still there are those of a group without members.
+        // If offsets remain, keep an empty group for them.
         if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }
     }
 
-    /// No offset is committed for a negative partition.
+    /// Returns a no-op record if `response` would do harm coming from a deposed coordinator, which cannot
+    /// commit the record. It is a tombstone for partition -1, for which no offset is ever committed.
     public func proofOfLeadership(for response: GroupResponse, to request: GroupRequest) -> GroupRecord? {
         let isFinal =
             switch request {
-            // A consumer that goes back to an outdated offset repeats the output of committed transactions.
+            // An outdated offset would make the consumer repeat the output of committed transactions.
             case .fetch(_, let requireStable): requireStable
-            // That there is nothing to delete.
+            // A deposed coordinator could wrongly report that there is nothing to delete.
             case .delete, .deleteOffsets: true
             default: Self.fencesStaticMember(response)
             }
         return isFinal ? .offset(OffsetKey(group: "", topic: "", partition: -1), nil) : nil
     }
 
-    /// A static member gives up when it is fenced; after other refusals members join again.
+    /// Whether the response fences a static member. That is fatal for the client, which would rejoin after
+    /// other errors.
     private static func fencesStaticMember(_ response: GroupResponse) -> Bool {
         let code: ErrorCode? =
             switch response {
@@ -163,7 +167,7 @@ public final class GroupMachine: CoordinatorMachine {
                 beginSessions(group, now)
             }
             guard case .classicGroup(let id, _?) = record, let group = groups[id] else { continue }
-            // Nobody may go by an assignment that a restart would not know.
+            // The assignment was not stored and a restart would lose it, so rebalance rather than use it.
             if group.state == .stable { prepareRebalance(group, now, &effects) }
         }
     }
@@ -214,13 +218,13 @@ public final class GroupMachine: CoordinatorMachine {
 
     // MARK: Time
 
-    /// What is looked after when its moment comes.
+    /// The timers of the group coordinator.
     enum GroupTimer {
         case session(group: String, member: String)
         case pendingJoin(group: String, member: String)
         case join(group: String, serial: UInt64)
         case sync(group: String, serial: UInt64)
-        /// It was a consumer group.
+        /// Starts the first rebalance of a classic group that was converted from a consumer group.
         case divide(group: String)
         case consumer(WaitKey)
         case sweep
@@ -228,7 +232,7 @@ public final class GroupMachine: CoordinatorMachine {
 
     func schedule(_ timer: GroupTimer, at deadline: Int64) { deadlines.add(timer, at: deadline) }
 
-    /// Names a timer, so that one that was given up is recognised.
+    /// Returns a new serial number for a timer, so that a cancelled timer can be recognized when it fires.
     func takeSerial() -> UInt64 {
         nextSerial += 1
         return nextSerial

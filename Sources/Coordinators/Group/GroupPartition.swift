@@ -1,12 +1,12 @@
-/// Which partition of a coordinator's topic a name belongs to.
+/// Maps a group ID or transactional ID to a partition of the coordinator's internal topic.
 public enum GroupPartition {
-    /// Kafka's topics.
+    /// The names of Kafka's internal topics for groups and for transactions.
     public static let offsetsTopic = "__consumer_offsets"
     public static let transactionsTopic = "__transaction_state"
 
-    /// The partition that Kafka gives it: Java's hash of the name.
+    /// The partition for a group ID or transactional ID, computed from Java's string hash as in Kafka.
     ///
-    /// - Parameter count: of the topic's partitions, at least 1.
+    /// - Parameter count: the number of partitions of the topic, at least 1.
     public static func partition(of name: String, count: Int32) -> Int32 {
         var hash: Int32 = 0
         for unit in name.utf16 { hash = hash &* 31 &+ Int32(unit) }

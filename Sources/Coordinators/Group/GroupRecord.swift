@@ -1,19 +1,19 @@
 // Records of `__consumer_offsets`, as Kafka writes them. Key and value begin with their version, big endian.
 //
-//   key version   value versions   of
+//   key version   value versions   content
 //   0, 1          0 ... 4          an offset that a group has committed
 //   2             0 ... 4          a classic group with its members
 //   3 ... 8, 16   0                a consumer group: see ConsumerGroupRecord
 //   others                         groups of other protocols
 //
-// A key without a value is a tombstone. We write key versions 1 and 2, value version 3; an offset whose topic
-// has an ID in value version 4, as Kafka does from 4.1 on; one with a time to expire at, which only old
-// clients ask for, in value version 1.
+// A key without a value is a tombstone. dmq writes key versions 1 and 2 with value version 3, with two
+// exceptions: version 4 for an offset with a topic ID, as Kafka does from 4.1 on, and version 1 for an offset
+// with an expiry time, which only old clients request.
 
 public import KafkaProtocol
 public import RecordFormat
 
-/// What an offset is committed for.
+/// The group, topic and partition that a committed offset belongs to.
 public struct OffsetKey: Hashable, Sendable {
     public let group: String
     public let topic: String
@@ -26,18 +26,18 @@ public struct OffsetKey: Hashable, Sendable {
     }
 }
 
-/// An offset as a group has committed it.
+/// An offset that a group has committed, with its metadata and timestamps.
 public struct CommittedOffset: Hashable, Sendable {
     public var offset: Offset
-    /// Of the record before it; none where the client did not say.
+    /// The leader epoch of the last consumed record; `.none` if the client did not send it.
     public var leaderEpoch: LeaderEpoch
     public var metadata: String
-    /// Milliseconds since the Unix epoch.
+    /// When the offset was committed, in milliseconds since the Unix epoch.
     public var commitTimestamp: Int64
-    /// When it expires, where the client said so; milliseconds since the Unix epoch.
+    /// When the offset expires, in milliseconds since the Unix epoch; nil unless the client set a retention.
     public var expireTimestamp: Int64?
-    /// Of the topic that it was committed for: another of the same name begins without offsets. None where
-    /// that is not known.
+    /// The topic's ID at the time of the commit, so that a recreated topic with the same name starts without
+    /// offsets; `.none` if unknown.
     public var topicID = TopicID.none
 
     public init(
@@ -61,13 +61,14 @@ public struct CommittedOffset: Hashable, Sendable {
     }
 }
 
-/// The end of a transaction, as its marker says it.
+/// The content of a transaction marker, which commits or aborts a producer's transaction.
 public struct TransactionEnd: Hashable, Sendable {
     public let producer: CoordinatorProducer
     public let isCommit: Bool
-    /// Of the transaction coordinator.
+    /// The epoch of the transaction coordinator that sent the marker.
     public let coordinatorEpoch: Int32
-    /// See `ProducerStates.checkMarker`.
+    /// The transaction version (KIP-890), which determines how the marker's producer epoch is validated: see
+    /// `ProducerStates.checkMarker`.
     public let transactionVersion: Int16
 
     public init(
@@ -79,7 +80,7 @@ public struct TransactionEnd: Hashable, Sendable {
         self.transactionVersion = transactionVersion
     }
 
-    /// The control record.
+    /// The marker, encoded as a control record.
     public var record: CoordinatorRecordBytes {
         let record = ControlRecord.endTransaction(isCommit: isCommit, coordinatorEpoch: coordinatorEpoch)
         return CoordinatorRecordBytes(key: record.encodedKey(), value: record.encodedValue())
@@ -88,13 +89,13 @@ public struct TransactionEnd: Hashable, Sendable {
 
 /// A record of `__consumer_offsets`.
 public enum GroupRecord: CoordinatorRecord, Equatable {
-    /// Nil: the offset is deleted.
+    /// A committed offset. A nil value is a tombstone that deletes the offset.
     case offset(OffsetKey, CommittedOffset?)
-    /// Counts once the producer's transaction is committed.
+    /// An offset committed in a transaction. It takes effect when the producer's transaction commits.
     case pendingOffset(OffsetKey, CommittedOffset, by: CoordinatorProducer)
-    /// The control record that decides what a producer's transaction has committed.
+    /// The transaction marker that commits or aborts a producer's pending offsets.
     case endOfTransaction(TransactionEnd)
-    /// Nil: the group is deleted.
+    /// The state of a classic group. A nil value is a tombstone that deletes the group.
     case classicGroup(String, GroupMetadataValue?)
     case consumer(ConsumerGroupRecord)
 
@@ -140,10 +141,10 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
         }
     }
 
-    /// Reads a record of the log; nil for a kind that is not served, which stays there without being looked
-    /// at.
+    /// Decodes a record of `__consumer_offsets`. Returns nil for an unsupported record type, which stays in
+    /// the log and is ignored.
     ///
-    /// - Throws: when a key of a kind that is known, or its value, cannot be read.
+    /// - Throws: if the key or value of a known record type is malformed.
     public init?(key: RawSpan, value: RawSpan?) throws(ProtocolError) {
         let version = try MessageReader.leadingVersion(of: key)
         switch version {
@@ -159,7 +160,7 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
             var metadata: GroupMetadataValue?
             if let value {
                 metadata = try GroupMetadataValue(decodingVersioned: value)
-                // Before version 1 the session time-out stood for both.
+                // Value version 0 has no rebalance time-out, so the session time-out is used instead.
                 if try MessageReader.leadingVersion(of: value) == 0 { metadata?.takeSessionTimeouts() }
             }
             self = .classicGroup(decoded.group, metadata)

@@ -1,11 +1,11 @@
 public import KafkaProtocol
 
-/// Who asks a group coordinator.
+/// The client that sent a request to the group coordinator, and the request's API version.
 public struct GroupCaller: Hashable, Sendable {
     public let clientID: String
-    /// The address, as it is shown of members: "/10.0.0.1".
+    /// The client's address in the format of member descriptions: "/10.0.0.1".
     public let clientHost: String
-    /// Of the request.
+    /// The API version of the request.
     public let version: Int16
 
     public init(clientID: String, clientHost: String, version: Int16) {
@@ -15,8 +15,8 @@ public struct GroupCaller: Hashable, Sendable {
     }
 }
 
-/// What the coordinator of one partition of `__consumer_offsets` is asked. Requests about several groups are
-/// taken apart before.
+/// A request to the group coordinator of one partition of `__consumer_offsets`. The broker first splits Kafka
+/// requests that name several groups.
 public enum GroupRequest: CoordinatorRequest {
     case join(JoinGroupRequest, GroupCaller)
     case sync(SyncGroupRequest)
@@ -24,14 +24,14 @@ public enum GroupRequest: CoordinatorRequest {
     case leave(LeaveGroupRequest, GroupCaller)
     case commit(OffsetCommitRequest, GroupCaller)
     case fetch(OffsetFetchRequest.OffsetFetchRequestGroup, requireStable: Bool)
-    /// Offsets that count once the transaction is committed.
+    /// TxnOffsetCommit: offsets that take effect when the transaction commits.
     case transactionalCommit(TxnOffsetCommitRequest)
     case endTransaction(TransactionEnd)
     case deleteOffsets(OffsetDeleteRequest)
-    /// Topics of these names have been deleted, or are others now.
+    /// Deletes the committed offsets of these topics, which have been deleted or recreated.
     case forgetTopics(NameSet)
     case describe(group: String, GroupCaller)
-    /// Filters that are empty let all pass.
+    /// ListGroups. An empty filter matches all groups.
     case list(states: [String], types: [String])
     case delete(group: String)
     case consumerHeartbeat(ConsumerGroupHeartbeatRequest, GroupCaller)
@@ -65,7 +65,7 @@ public enum GroupRequest: CoordinatorRequest {
         }
     }
 
-    /// Whether names are made for whoever asks, which takes random bits.
+    /// Whether the request may need a new member ID, so that the caller must supply random bits.
     public var needsName: Bool {
         switch self {
         case .join, .consumerHeartbeat: true
@@ -82,7 +82,7 @@ public enum GroupRequest: CoordinatorRequest {
     }
 }
 
-/// The answer to a `GroupRequest`, of the case of the same name.
+/// The response to a `GroupRequest`, with one case for each kind of request.
 public enum GroupResponse: Sendable {
     case join(JoinGroupResponse)
     case sync(SyncGroupResponse)
@@ -102,7 +102,7 @@ public enum GroupResponse: Sendable {
 }
 
 extension OffsetCommitRequest {
-    /// The same code for every partition.
+    /// A response that reports `code` for every partition of the request.
     public func refused(_ code: ErrorCode) -> OffsetCommitResponse {
         OffsetCommitResponse(
             topics: topics.map { topic in
@@ -117,7 +117,7 @@ extension OffsetCommitRequest {
 }
 
 extension TxnOffsetCommitRequest {
-    /// The same code for every partition.
+    /// A response that reports `code` for every partition of the request.
     public func refused(_ code: ErrorCode) -> TxnOffsetCommitResponse {
         TxnOffsetCommitResponse(
             topics: topics.map { topic in

@@ -1,47 +1,47 @@
-/// The settings that a group coordinator goes by. Times are milliseconds.
+/// The settings of a group coordinator. Times are in milliseconds.
 public struct GroupSettings: Hashable, Sendable {
-    /// `group.min.session.timeout.ms`
+    /// The shortest session time-out that a classic member may request (`group.min.session.timeout.ms`).
     public var minimumSession: Int64 = 6_000
-    /// `group.max.session.timeout.ms`
+    /// The longest session time-out that a classic member may request (`group.max.session.timeout.ms`).
     public var maximumSession: Int64 = 1_800_000
-    /// `group.initial.rebalance.delay.ms`
+    /// How long an empty group's first rebalance waits for more members (`group.initial.rebalance.delay.ms`).
     public var initialRebalanceDelay: Int64 = 3_000
-    /// `group.max.size`: members of a group.
+    /// The maximum number of members of a classic group (`group.max.size`).
     public var maximumSize = Int(Int32.max)
-    /// `offset.metadata.max.bytes`
+    /// The maximum size of the metadata of a committed offset (`offset.metadata.max.bytes`).
     public var offsetMetadataByteCount = 4_096
-    /// `offsets.retention.minutes`
+    /// How long unused offsets are kept (`offsets.retention.minutes`, converted to milliseconds).
     public var offsetsRetention: Int64 = 7 * 24 * 3_600_000
-    /// `offsets.retention.check.interval.ms`
+    /// The interval between checks for expired offsets (`offsets.retention.check.interval.ms`).
     public var offsetsRetentionCheck: Int64 = 600_000
-    /// Whether `group.coordinator.rebalance.protocols` has "consumer".
+    /// Whether the KIP-848 protocol is enabled: `group.coordinator.rebalance.protocols` contains "consumer".
     public var servesConsumerGroups = true
-    /// `group.consumer.session.timeout.ms`
+    /// The default session time-out in consumer groups (`group.consumer.session.timeout.ms`).
     public var consumerSession: Int64 = 45_000
-    /// `group.consumer.heartbeat.interval.ms`
+    /// The default heartbeat interval in consumer groups (`group.consumer.heartbeat.interval.ms`).
     public var consumerHeartbeat: Int64 = 5_000
-    /// `group.consumer.max.size`
+    /// The maximum number of members of a consumer group (`group.consumer.max.size`).
     public var consumerMaximumSize = Int(Int32.max)
-    /// `group.consumer.assignors`; the first is for groups whose members do not care.
+    /// The enabled assignors (`group.consumer.assignors`). The first is used if the members request none.
     public var consumerAssignors: [ConsumerAssignor] = [.uniform, .range]
     /// `group.consumer.migration.policy`: whether a classic group may become a consumer group, and a consumer
     /// group a classic one.
     public var mayUpgrade = true
     public var mayDowngrade = true
 
-    /// A group of so many consumers has its partitions divided with each change; of each one more a
-    /// millisecond later, so that a thousand who come at once are not a thousand divisions among a thousand.
+    /// Consumer groups of up to this size get a new assignment at once after each change. Each further member
+    /// adds a millisecond between assignments, so that 1,000 simultaneous joins do not cause 1,000 of them.
     public var promptConsumerCount = 100
 
-    /// Offsets that transactions hold at a time, all groups of the partition together: 100,000 take some 30
-    /// MB.
+    /// The maximum number of pending transactional offsets, over all groups of the partition. 100,000 of them
+    /// take about 30 MB.
     public var maximumPendingOffsets = 100_000
 
-    /// Groups of the partition; more are refused with POLICY_VIOLATION.
+    /// The maximum number of groups per partition. Further groups are refused with POLICY_VIOLATION.
     public var maximumGroupCount = 20_000
-    /// Of a group's ID.
+    /// The maximum length of a group ID in bytes.
     public var maximumIDByteCount = 1_024
-    /// Members of a group that were given an ID and have not come back with it.
+    /// The maximum number of member IDs per group that were handed out and have not joined yet (KIP-394).
     public var maximumPendingJoins = 20_000
 
     public init() {}

@@ -1,24 +1,24 @@
 internal import Base
 internal import KafkaProtocol
 
-/// Offsets that nobody has use for go after a time; groups without members and offsets go with them.
+/// Expiry of committed offsets, and deletion of groups that have neither members nor offsets.
 extension GroupMachine {
-    /// Looks after one group.
+    /// Deletes a group's expired offsets, and the group itself if it is empty and has no offsets left.
     ///
-    ///     the group                           an offset's time runs from
-    ///     only stores offsets                 its commit
-    ///     has no members                      when the last one left, its commit where that is not known
-    ///     is stable, of consumers             its commit, where no member reads the topic
-    ///     anything else                       it does not
+    ///     the group                    an offset's retention time starts
+    ///     only stores offsets          at its commit
+    ///     has no members               when the last member left, or at its commit if that is unknown
+    ///     is stable, of consumers      at its commit, if no member subscribes to the topic
+    ///     any other                    never: the offset does not expire
     ///
-    /// A client may have said when its offset expires; then that counts, under the same conditions.
+    /// An expiry time set by the client replaces the retention time, under the same conditions.
     func sweep(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
         if let group = consumerGroups[id] { return sweep(group, now, &effects) }
         guard let group = groups[id] else { return }
         effects.isAtomic = false
         let all = offsets.sorted(of: id)
         let expired = all.filter {
-            // A transaction is about to commit it anew.
+            // Keep an offset that an open transaction is about to overwrite.
             !offsets.hasPending($0.key)
                 && (isExpired($0.key, $0.committed, group, now) || isLeftOver($0.key, $0.committed))
         }
@@ -29,25 +29,25 @@ extension GroupMachine {
         if group.isRecorded || !expired.isEmpty {
             effects.records.append(.classicGroup(id, nil))
         } else {
-            // The log knows nothing of it.
+            // The log has no record of the group, so no tombstone is needed.
             groups[id] = nil
         }
     }
 
-    // MARK: Topics that are gone
+    // MARK: Deleted topics
 
-    /// Whether an offset is of a topic that is not there any more, or was replaced by another of its name.
+    /// Whether an offset's topic no longer exists, or has been recreated with the same name.
     func isOfDeletedTopic(_ name: String, _ committed: CommittedOffset) -> Bool {
         guard let topic = surroundings.topic(named: name) else { return true }
         return isOfAnother(topic, committed)
     }
 
-    /// Whether an offset is of a topic that had the name before.
+    /// Whether an offset was committed for an earlier topic with the same name and a different ID.
     func isOfAnother(_ topic: GroupTopic, _ committed: CommittedOffset) -> Bool {
         committed.topicID != .none && topic.id != committed.topicID
     }
 
-    /// Deletes the offsets of topics that were deleted, of all groups.
+    /// Deletes all groups' offsets of the named topics, if these were deleted or recreated.
     func forgetTopics(_ names: NameSet, _ effects: inout Effects) {
         effects.isAtomic = false
         for id in (Array(groups.keys) + consumerGroups.keys).sorted() {
@@ -62,8 +62,8 @@ extension GroupMachine {
         }
     }
 
-    /// What `forgetTopics` has missed, as nobody led the partition then. Offsets of topics that were never
-    /// there are their committers' affair.
+    /// Whether an offset belongs to a deleted topic that `forgetTopics` missed because the coordinator's
+    /// partition had no leader then. Offsets without a topic ID are kept: their topic may never have existed.
     func isLeftOver(_ key: OffsetKey, _ committed: CommittedOffset) -> Bool {
         committed.topicID != .none && isOfDeletedTopic(key.topic, committed)
     }

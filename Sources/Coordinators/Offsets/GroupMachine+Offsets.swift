@@ -2,14 +2,14 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Who commits offsets, in the words of either request.
+/// The group and member that commit offsets, from an OffsetCommit or a TxnOffsetCommit request.
 struct Committer {
     let group: String
     let member: String
     let instance: String?
-    /// The generation of a classic group, the epoch of a member of a consumer group; negative: none.
+    /// The generation (classic group) or member epoch (consumer group); negative if the client sent none.
     let epoch: Int32
-    /// Of OffsetCommit; nil for commits in transactions.
+    /// The API version of OffsetCommit; nil for TxnOffsetCommit.
     let version: Int16?
 
     init(_ request: OffsetCommitRequest, _ caller: GroupCaller) {
@@ -30,11 +30,11 @@ struct Committer {
 
     var isInTransaction: Bool { version == nil }
 
-    /// Whether it says who it is.
+    /// Whether the request identifies a member, by epoch, member ID or instance ID.
     var isNamed: Bool { epoch >= 0 || !member.isEmpty || instance != nil }
 }
 
-/// OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete.
+/// Handling of OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete.
 extension GroupMachine {
     // MARK: OffsetCommit
 
@@ -45,7 +45,7 @@ extension GroupMachine {
         if let problem = commitProblem(Committer(request, caller), now) { return request.refused(problem) }
         let timestamp = now.wallClockMilliseconds
         let retention = request.retentionTimeMilliseconds
-        // -1: as long as the broker keeps it; a time of its own is an old client's.
+        // Only old clients send a retention time. -1 means that the broker's retention applies.
         let expires = retention >= 0 ? timestamp.addingSaturated(retention) : nil
         return OffsetCommitResponse(
             topics: request.topics.map { topic in
@@ -70,12 +70,12 @@ extension GroupMachine {
 
     // MARK: TxnOffsetCommit
 
-    /// Offsets of a transaction are held until its marker comes.
+    /// Handles TxnOffsetCommit. The offsets stay pending until the transaction's marker arrives.
     func commit(
         _ request: TxnOffsetCommitRequest, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> TxnOffsetCommitResponse {
         let count = request.topics.reduce(0) { $0 + $1.partitions.count }
-        // They go when transactions end, so that another attempt may do.
+        // Refuse with a retriable error, because pending offsets are freed when transactions end.
         if offsets.pendingCount + count > settings.maximumPendingOffsets {
             return request.refused(.coordinatorNotAvailable)
         }
@@ -99,11 +99,12 @@ extension GroupMachine {
             })
     }
 
-    // MARK: What is committed, and by whom
+    // MARK: Validation of commits
 
     private func topicID(_ name: String) -> TopicID { surroundings.topic(named: name)?.id ?? .none }
 
-    /// - Parameter producer: whose transaction decides; nil where it counts at once.
+    /// Adds the record for one committed offset, unless its metadata is too large.
+    /// - Parameter producer: the producer of a transactional commit; nil for a commit that applies at once.
     private func take(
         _ committed: CommittedOffset, _ key: OffsetKey, by producer: CoordinatorProducer?,
         _ effects: inout Effects
@@ -114,20 +115,20 @@ extension GroupMachine {
         return .none
     }
 
-    /// What speaks against a commit.
+    /// Validates the member and generation of an offset commit. Returns nil if the commit is allowed.
     private func commitProblem(_ one: Committer, _ now: CoordinatorMoment) -> ErrorCode? {
         if let group = consumerGroups[one.group] { return commitProblem(group, one) }
         guard let group = groups[one.group] else {
             if one.epoch < 0 { return nil }
             return one.version ?? 0 >= 9 ? .groupIDNotFound : .illegalGeneration
         }
-        // Consumers that divide partitions by themselves, and administrators.
+        // Allow commits to an empty group by consumers with manual assignment, and by administrators.
         if one.epoch < 0 && group.state == .empty { return nil }
-        // In transactions clients before version 3 do not say who they are, and are believed.
+        // TxnOffsetCommit before version 3 has no member fields, so it is accepted without them.
         if !one.isNamed { return one.isInTransaction ? nil : .unknownMemberID }
         if let problem = group.problem(one.member, one.instance) { return problem }
         if one.epoch != group.generation { return .illegalGeneration }
-        // What the member has is of the generation before; it will hear of the new one.
+        // The member has not received this generation's assignment, so its offsets are from the previous one.
         if !one.isInTransaction && group.state == .completingRebalance { return .rebalanceInProgress }
         if let place = group.members.place(of: one.member) {
             touch(group, place, group.members[place].sessionTimeout, now)
@@ -137,8 +138,9 @@ extension GroupMachine {
 
     // MARK: OffsetFetch
 
-    /// - Parameter requireStable: says which offsets are about to be changed by a transaction, instead of
-    ///   what they are before it (KIP-447).
+    /// Handles OffsetFetch for one group.
+    /// - Parameter requireStable: returns UNSTABLE_OFFSET_COMMIT instead of the old offset for partitions
+    ///   with a pending transactional commit (KIP-447).
     func fetch(
         _ request: OffsetFetchRequest.OffsetFetchRequestGroup, requireStable: Bool
     ) -> OffsetFetchResponse.OffsetFetchResponseGroup {
@@ -147,7 +149,7 @@ extension GroupMachine {
         let id = request.groupID
         let tellsTime = CommitTime.isAsked(request.unknownTaggedFields)
         func answer(_ topic: String, _ partition: Int32, _ found: CommittedOffset?) -> Partitions {
-            // A topic that was deleted and made anew begins without offsets.
+            // Ignore offsets of an earlier topic with the same name: a recreated topic starts without any.
             let committed = found.flatMap { found in
                 surroundings.topic(named: topic).map { isOfAnother($0, found) } == true ? nil : found
             }

@@ -1,12 +1,12 @@
 internal import Base
 internal import RecordFormat
 
-/// The offsets that groups have committed, and those that transactions are about to.
+/// The committed offsets of groups, and the pending offsets of open transactions.
 ///
-/// Of one key, what came last in the log counts, as it does for compaction: an offset of a transaction does
-/// not take the place of one that was committed after it, whenever the transaction ends.
+/// For each key, the record that is last in the log wins, as in compaction. So a transactional offset never
+/// replaces an offset that was written after it, even if the transaction commits later.
 struct OffsetTable {
-    /// By topic, then by partition; no topic without partitions.
+    /// A group's offsets by topic name and partition. Topics without offsets have no entry.
     typealias Topics = NameDictionary<[Int32: CommittedOffset]>
 
     private struct Place: Hashable {
@@ -19,15 +19,15 @@ struct OffsetTable {
         let order: UInt64
     }
 
-    /// No group without topics.
+    /// The committed offsets by group ID. Groups without offsets have no entry.
     private var groups: NameDictionary<Topics> = [:]
-    /// What transactions that are open have committed; no producer without offsets.
+    /// The pending offsets of open transactions, by producer ID. Producers without any have no entry.
     private var pending: [ProducerID: [OffsetKey: Pending]] = [:]
-    /// How many transactions are about to change an offset, by group; no group without.
+    /// The number of open transactions with a pending offset, by group and partition. Never holds a zero.
     private var pendingCounts: NameDictionary<[Place: Int]> = [:]
-    /// How many offsets of transactions are held.
+    /// The total number of pending transactional offsets.
     private(set) var pendingCount = 0
-    /// When offsets were committed, in the order of the log, where a transaction is about to change them.
+    /// The sequence number, in log order, of the latest commit of each key that also has a pending offset.
     private var orders: [OffsetKey: UInt64] = [:]
     private var nextOrder: UInt64 = 0
 
@@ -37,7 +37,7 @@ struct OffsetTable {
 
     func topics(of group: String) -> Topics { groups[group] ?? [:] }
 
-    /// All that are committed, in any order.
+    /// Calls `body` for each committed offset, in no particular order. Pending offsets are not included.
     func forEach(_ body: (OffsetKey, Offset) -> Void) {
         for (group, topics) in groups {
             for (topic, partitions) in topics {
@@ -68,7 +68,7 @@ struct OffsetTable {
         if groups[key.group]?.isEmpty == true { groups[key.group] = nil }
     }
 
-    /// All of a group, by topic and partition.
+    /// A group's committed offsets, sorted by topic and partition.
     func sorted(of group: String) -> [(key: OffsetKey, committed: CommittedOffset)] {
         topics(of: group).sorted { $0.key < $1.key }.flatMap { topic, partitions in
             partitions.sorted { $0.key < $1.key }.map { partition, committed in
@@ -79,7 +79,7 @@ struct OffsetTable {
 
     // MARK: Transactions
 
-    /// Whether a transaction that is open is about to change the offset.
+    /// Whether an open transaction has a pending offset for this key.
     func hasPending(_ key: OffsetKey) -> Bool {
         if pendingCounts.isEmpty { return false }
         return pendingCounts[key.group]?[Place(topic: key.topic, partition: key.partition)] != nil
@@ -87,8 +87,8 @@ struct OffsetTable {
 
     func hasPending(of group: String) -> Bool { pendingCounts[group] != nil }
 
-    /// What has been committed for a group, and then what only transactions are about to commit for it; each
-    /// by topic and partition.
+    /// The keys of a group's committed offsets, followed by the keys that have only pending offsets. Each
+    /// part is sorted by topic and partition.
     func allKeys(of group: String) -> [OffsetKey] {
         let pending = (pendingCounts[group] ?? [:]).keys
             .filter { self[group, $0.topic, $0.partition] == nil }
@@ -97,7 +97,7 @@ struct OffsetTable {
         return sorted(of: group).map(\.key) + pending
     }
 
-    /// The offset is the group's once the producer's transaction is committed.
+    /// Stores an offset as pending. It takes effect when the producer's transaction commits.
     mutating func hold(_ key: OffsetKey, _ committed: CommittedOffset, by producer: ProducerID) {
         nextOrder += 1
         let entry = Pending(committed: committed, order: nextOrder)
@@ -107,8 +107,8 @@ struct OffsetTable {
         pendingCounts[key.group, default: [:]][place, default: 0] += 1
     }
 
-    /// The producer's transaction has ended.
-    /// - Returns: the keys that it held.
+    /// Ends a producer's transaction: applies its pending offsets on commit, and discards them on abort.
+    /// - Returns: the keys of the pending offsets.
     mutating func decide(_ producer: ProducerID, isCommit: Bool) -> [OffsetKey] {
         guard let held = pending.removeValue(forKey: producer) else { return [] }
         for (key, entry) in held {
@@ -121,7 +121,7 @@ struct OffsetTable {
         return held.keys.sorted { ($0.group, $0.topic, $0.partition) < ($1.group, $1.topic, $1.partition) }
     }
 
-    /// A tombstone in the log comes after whatever transactions have written for the key.
+    /// Discards all pending offsets for a key, because a tombstone later in the log supersedes them.
     private mutating func forgetPending(_ key: OffsetKey) {
         for producer in Array(pending.keys) where pending[producer]?.removeValue(forKey: key) != nil {
             if pending[producer]?.isEmpty == true { pending[producer] = nil }

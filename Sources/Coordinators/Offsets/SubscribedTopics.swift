@@ -1,9 +1,9 @@
 internal import KafkaProtocol
 
-/// What the members of a group read.
+/// The topics that the members of a classic group subscribe to.
 enum SubscribedTopics {
     case these(NameSet)
-    /// A member has said it in a way that nobody but members understands.
+    /// A member's subscription cannot be decoded, so every topic counts as subscribed.
     case unknown
 
     func contains(_ topic: String) -> Bool {
@@ -20,7 +20,7 @@ extension ClassicGroup {
         if members.isEmpty { return .these([]) }
         var topics: NameSet = []
         for member in members.all {
-            // Between two generations, the protocol that the member likes best says the same.
+            // If no protocol is selected yet, use the member's preferred one: it lists the same topics.
             let metadata = protocolName.map(member.metadata) ?? member.protocols.first?.metadata ?? []
             guard let own = Self.topics(metadata) else { return .unknown }
             topics.formUnion(own)

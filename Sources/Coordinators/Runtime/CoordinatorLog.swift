@@ -3,16 +3,16 @@ public import RecordFormat
 
 /// Why a coordinator's records were not appended.
 public enum CoordinatorLogError: Error, Hashable, Sendable {
-    /// The partition is led elsewhere, or its disk has failed.
+    /// This broker no longer leads the partition, or its disk has failed.
     case notLeader
-    /// There is no room, or too few replicas are in sync: another attempt may do.
+    /// The disk is full, too many files are open, or too few replicas are in sync. A retry may succeed.
     case unavailable
-    /// The records are more than the topic takes in a batch.
+    /// The records exceed the topic's maximum batch size.
     case tooLarge
-    /// The log takes nothing like it of this producer: it is fenced, or its transaction is not known.
+    /// The log rejects the producer's batch: the producer is fenced, or its transaction is unknown.
     case refused(ErrorCode)
 
-    /// What whoever asked is told.
+    /// The error code for the client.
     public var code: ErrorCode {
         switch self {
         case .notLeader: .notCoordinator
@@ -23,17 +23,18 @@ public enum CoordinatorLogError: Error, Hashable, Sendable {
     }
 }
 
-/// Where a coordinator writes: the leader of a partition of its topic, or what stands for it in a simulation.
+/// The log that a coordinator writes to: the leader replica of a partition of its topic, or a simulated log.
 public protocol CoordinatorLog: AnyObject {
-    /// How far the log is committed.
+    /// The offset up to which the log is committed.
     var highWatermark: Offset { get }
-    /// Whether other brokers have replicas. One of them may lead already, without this broker knowing.
+    /// Whether other brokers have replicas. If so, one of them may have become leader without this one
+    /// knowing.
     var isReplicated: Bool { get }
 
-    /// Appends the records as one batch, which counts as a whole or not at all; queued on return. Whether it
-    /// was committed or lost is told to the runtime: `CoordinatorRuntime.advance`, `end`.
+    /// Appends the records as one atomic batch, which is only queued when this returns. The runtime learns of
+    /// the commit through `CoordinatorRuntime.advance`, and of a loss through `CoordinatorRuntime.end`.
     ///
-    /// - Returns: the offset after them.
+    /// - Returns: the offset after the last record.
     func append(
         _ records: [CoordinatorRecordBytes], _ kind: CoordinatorBatchKind, at timestamp: Timestamp
     ) throws(CoordinatorLogError) -> Offset

@@ -12,7 +12,7 @@ public struct CoordinatorRecordBytes: Hashable, Sendable {
     }
 }
 
-/// One incarnation of a transactional producer.
+/// The ID and epoch of a transactional producer.
 public struct CoordinatorProducer: Hashable, Sendable {
     public let id: ProducerID
     public let epoch: ProducerEpoch
@@ -23,22 +23,23 @@ public struct CoordinatorProducer: Hashable, Sendable {
     }
 }
 
-/// In which kind of batch a record stands.
+/// The kind of record batch in which a coordinator's record is written.
 public enum CoordinatorBatchKind: Hashable, Sendable {
     case plain
-    /// Counts once the producer's transaction is committed.
+    /// A transactional batch, whose records take effect when the producer's transaction commits.
     case transactional(CoordinatorProducer)
-    /// The marker that ends a transaction: a control record. See `ProducerStates.checkMarker` for the
-    /// version.
+    /// A control batch with the marker that ends a transaction. See `ProducerStates.checkMarker` for the
+    /// meaning of the version.
     case marker(CoordinatorProducer, transactionVersion: Int16)
 }
 
-/// What a coordinator writes, as a value.
+/// A record of a coordinator's topic in decoded form.
 public protocol CoordinatorRecord: Sendable {
-    /// Records of one decision that differ in this are appended in several batches.
+    /// The kind of batch that the record needs. Records of different kinds are appended in separate batches.
     var batchKind: CoordinatorBatchKind { get }
 
-    /// - Throws: when a field is too long for its place.
+    /// Encodes the record's key and value.
+    /// - Throws: if a field is too long for its encoding.
     func encoded() throws(ProtocolError) -> CoordinatorRecordBytes
 }
 
@@ -46,19 +47,19 @@ extension CoordinatorRecord {
     public var batchKind: CoordinatorBatchKind { .plain }
 }
 
-/// What a coordinator is asked.
+/// A request that a coordinator's state machine handles.
 public protocol CoordinatorRequest: Sendable {
     associatedtype Response: Sendable
 
-    /// The answer of one who cannot do it.
+    /// Returns the error response to this request with the given code.
     func refusal(_ code: ErrorCode) -> Response
 }
 
-/// When something happens. State machines have no clock of their own.
+/// The current time, which is passed to the coordinators' state machines because they read no clock.
 public struct CoordinatorMoment: Hashable, Sendable {
     /// Milliseconds since an arbitrary start, for time-outs.
     public var monotonicMilliseconds: Int64
-    /// Milliseconds since the Unix epoch, for what is written down.
+    /// Milliseconds since the Unix epoch, for timestamps in records.
     public var wallClockMilliseconds: Int64
 
     public init(monotonicMilliseconds: Int64, wallClockMilliseconds: Int64) {
@@ -66,95 +67,95 @@ public struct CoordinatorMoment: Hashable, Sendable {
         self.wallClockMilliseconds = wallClockMilliseconds
     }
 
-    /// The monotonic time so many milliseconds later.
+    /// The monotonic time `milliseconds` from now.
     func deadline(after milliseconds: Int64) -> Int64 { monotonicMilliseconds.addingSaturated(milliseconds) }
 
-    /// The milliseconds since a time of the wall clock; negative if it lies ahead.
+    /// The milliseconds since a wall clock timestamp; negative if it is in the future.
     func age(of timestamp: Int64) -> Int64 { wallClockMilliseconds.subtractingSaturated(timestamp) }
 }
 
-/// Names a request that waits for its answer. Never used again.
+/// Identifies a request that waits for its response. Tokens are never reused.
 public struct ReplyToken: Hashable, Sendable {
     public let rawValue: UInt64
 
     public init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// What a state machine wants done: records that are appended together, and answers and orders that go out
-/// once all that came before them is committed.
+/// The output of one step of a coordinator's state machine: records to append, and responses and orders that
+/// are released once these records and all earlier ones are committed.
 public struct CoordinatorEffects<Record: CoordinatorRecord, Response: Sendable, Order: Sendable> {
     public var records: [Record] = []
     public var answers: [(token: ReplyToken, response: Response)] = []
-    /// What others are to do; forgotten when the records are not taken.
+    /// Work for other components, such as writing transaction markers. Dropped if the append fails.
     public var orders: [Order] = []
-    /// Whether all records count or none. Others may be appended in several batches.
+    /// Whether the records must be appended atomically. If false, they may be split into several batches.
     public var isAtomic = true
 
     public init() {}
 
-    /// The request has this answer, once all records before it are committed.
+    /// Adds the response to a request. It is sent once all records up to this point are committed.
     public mutating func answer(_ token: ReplyToken, _ response: Response) {
         answers.append((token, response))
     }
 }
 
-/// The state of one partition of a coordinator's topic, and what becomes of it. Deterministic: time and
-/// randomness come in as arguments, and nothing is read or written.
+/// The state machine of a coordinator for one partition of its topic. It is deterministic: time and
+/// randomness are arguments, and it does no input or output.
 ///
-/// Every state that outlives its process is in the records: replaying them in their order gives it back. What
-/// a machine has beside it, such as who waits and since when, begins anew.
+/// All persistent state is in the records, and replaying them in order restores it. Other state, such as
+/// waiting requests and timers, starts afresh after loading.
 public protocol CoordinatorMachine: AnyObject, SendableMetatype {
     associatedtype Request: CoordinatorRequest
     associatedtype Record: CoordinatorRecord
-    /// What it has others do.
+    /// The work that the state machine hands to other components, such as writing transaction markers.
     associatedtype Order: Sendable
     typealias Effects = CoordinatorEffects<Record, Request.Response, Order>
 
     // MARK: Loading
 
-    /// Takes a record of the log, in its order.
+    /// Applies a record during loading. Called in log order.
     ///
-    /// - Parameter producer: in whose transaction it stands; nil for one that counts at once.
-    /// - Throws: when a record of a kind that is known cannot be read.
+    /// - Parameter producer: the producer of a transactional record; nil for a record that applies at once.
+    /// - Throws: if a record of a known type is malformed.
     func replay(key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?) throws(ProtocolError)
 
-    /// Takes the marker that ends a transaction, in the order of the log.
+    /// Applies a transaction marker during loading. Called in log order.
     func replayMarker(by producer: CoordinatorProducer, isCommit: Bool)
 
-    /// The log has been replayed; timers begin.
+    /// Called when the whole log has been replayed, to start timers and resume unfinished work.
     func loaded(_ now: CoordinatorMoment, _ effects: inout Effects)
 
     // MARK: Running
 
-    /// Decides about a request.
+    /// Handles a request by adding records, responses and orders to `effects`.
     ///
-    /// - Parameter random: 128 bits for names that nobody else may have.
+    /// - Parameter random: 128 random bits for unique names, such as member IDs.
     func handle(
         _ request: Request, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects)
 
-    /// A record that changes nothing, if `response` would do harm when it came from outdated state; else nil.
-    /// A coordinator that has been replaced cannot commit the record, so it does not give that response.
+    /// Returns a no-op record if `response` would do harm when based on outdated state, otherwise nil. The
+    /// response then waits until the record is committed, which a deposed coordinator cannot achieve.
     func proofOfLeadership(for response: Request.Response, to request: Request) -> Record?
 
-    /// The records have their place in the log.
+    /// Applies records that were appended to the log. They may not be committed yet.
     func appended(_ records: [Record], _ now: CoordinatorMoment)
 
-    /// The log did not take the records; whoever was to be answered is told so.
+    /// Called when the log refused the records. The runtime has already sent errors to their requests.
     func refused(_ records: [Record], _ now: CoordinatorMoment, _ effects: inout Effects)
 
     // MARK: Time
 
-    /// When `expire` has something to do, in milliseconds of the monotonic clock.
+    /// When `expire` must next be called, in monotonic milliseconds; nil if there is no timer.
     var nextDeadline: Int64? { get }
 
-    /// Does one thing that is due.
-    /// - Returns: false when nothing is.
+    /// Handles one expired timer or one piece of deferred work.
+    /// - Returns: false if nothing was due.
     func expire(_ now: CoordinatorMoment, _ effects: inout Effects) -> Bool
 }
 
 extension CoordinatorMachine {
-    /// Takes a record that counts at once.
+    /// Replays a record that is not part of a transaction.
     public func replay(key: RawSpan, value: RawSpan?) throws(ProtocolError) {
         try replay(key: key, value: value, by: nil)
     }

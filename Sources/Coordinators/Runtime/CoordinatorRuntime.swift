@@ -2,33 +2,33 @@ internal import Base
 public import KafkaProtocol
 public import RecordFormat
 
-/// Runs the state machine of one partition of a coordinator's topic over the partition's log:
+/// Runs a coordinator's state machine on the log of one partition of the coordinator's topic:
 ///
-///     request, timer      the machine decides: records and answers
-///     append              the records go to the log as a batch; the machine's state has them from here on
-///     commit              the high watermark has passed them
-///     release             the answers go out, in the order of the log
+///     request, timer      the state machine produces records and responses
+///     append              the records are appended as a batch, and applied to the machine's state
+///     commit              the high watermark passes the records
+///     release             the responses are sent, in log order
 ///
-/// An answer without records waits as well when there is something uncommitted before it, which it may have
-/// seen: nobody is told of what a crash could take back.
+/// A response without records of its own also waits for earlier uncommitted records, because it may reflect
+/// them. So no client sees state that a crash could undo.
 ///
-/// Some answers need a proof of leadership: a record that is appended after their request has arrived. One
-/// proof is under way at a time, and all answers that arrive meanwhile share the next one.
+/// Some responses need a proof of leadership: the commit of a record appended after their request arrived.
+/// One proof is in flight at a time, and all responses that arise meanwhile share the next one.
 ///
-/// Called on the lane that owns the partition. Loses nothing by being thrown away: another one is loaded from
-/// the log.
+/// Must be called on the lane that owns the partition. A runtime can be discarded at any time, because a new
+/// one reloads the state from the log.
 public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
-    /// What it is asked.
+    /// The type of the state machine's requests.
     public typealias Request = Machine.Request
-    /// What it answers.
+    /// The type of the state machine's responses.
     public typealias Response = Machine.Request.Response
 
-    /// What it is good for.
+    /// The stage of the runtime's life cycle, which determines whether it serves requests.
     public enum Stage: Hashable, Sendable {
-        /// Its log is being replayed.
+        /// The log is being replayed. Requests get COORDINATOR_LOAD_IN_PROGRESS.
         case loading
         case active
-        /// It does nothing any more; whoever asks is told the code.
+        /// The runtime has stopped, and refuses every request with this error code.
         case ended(ErrorCode)
     }
 
@@ -39,7 +39,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private struct Held {
         let endOffset: Offset
-        /// When its requests are refused instead, in milliseconds of the monotonic clock.
+        /// When the requests time out if the records are still uncommitted, in monotonic milliseconds.
         let deadline: Int64?
         var answers: [(token: ReplyToken, response: Response)]
         let orders: [Machine.Order]
@@ -48,28 +48,29 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     public let machine: Machine
     public let log: any CoordinatorLog
     public private(set) var stage = Stage.loading
-    /// Carries out what the machine has others do, once everything that it rests on is committed.
+    /// Executes an order of the state machine. Called once all records up to the order are committed.
     public var carryOutOrder: (Machine.Order) -> Void = { _ in }
-    /// By token, until they are answered.
+    /// The requests that have no response yet, by reply token.
     private var waiting: [ReplyToken: Waiting] = [:]
-    /// Answers that wait for the log, in its order; those before `firstHeld` have been given.
+    /// The responses that wait for a commit, in log order. Entries before `firstHeld` are already released.
     private var held: [Held] = []
     private var firstHeld = 0
-    /// How many from `firstHeld` on have timed out.
+    /// The number of entries in `held`, starting at `firstHeld`, whose requests have timed out.
     private var timedOutCount = 0
-    /// The end of what has been appended or replayed.
+    /// The offset after the last record that was appended or replayed.
     private var endOffset = Offset.zero
     private var nextToken: UInt64 = 0
-    /// The last proof of leadership that was appended, and when it is overdue.
+    /// The end offset and commit deadline of the last proof of leadership (a no-op record) that was appended.
     private var lastProof: (endOffset: Offset, deadline: Int64?)?
-    /// The next proof, with the answers that share it.
+    /// The next proof of leadership to append, with the responses that wait for it.
     private var nextProof: Machine.Effects?
 
-    /// More bytes of keys and values than this are not put in one batch where they need not be.
+    /// The size of keys and values at which records that need not be atomic are split into another batch.
     private let batchByteCount: Int
     private let commitMilliseconds: Int64?
 
-    /// - Parameter commitMilliseconds: how long an answer waits for the log; nil: without limit.
+    /// Creates a runtime in the loading stage.
+    /// - Parameter commitMilliseconds: how long a response may wait for its commit; nil for no limit.
     public init(
         machine: Machine, log: any CoordinatorLog, batchByteCount: Int = 512 << 10,
         commitMilliseconds: Int64? = nil
@@ -80,12 +81,12 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         self.batchByteCount = batchByteCount
     }
 
-    /// Requests that are not answered yet.
+    /// The number of requests that have no response yet.
     public var waitingCount: Int { waiting.count }
 
     // MARK: Loading
 
-    /// The log has been replayed up to `endOffset`.
+    /// Starts serving requests, after the log has been replayed up to `endOffset`.
     public func activate(endOffset: Offset, _ now: CoordinatorMoment) {
         guard stage == .loading else { return }
         stage = .active
@@ -97,9 +98,10 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     // MARK: Requests
 
+    /// Passes a request to the state machine, or refuses it if the runtime is not active.
     /// - Parameters:
-    ///   - random: 128 bits that nobody else has got.
-    ///   - reply: called once, now or later.
+    ///   - random: 128 random bits for unique names, such as member IDs.
+    ///   - reply: called once with the response, now or later.
     public func submit(
         _ request: Request, random: UniqueID, _ now: CoordinatorMoment, reply: @escaping (Response) -> Void
     ) {
@@ -118,10 +120,10 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     // MARK: Time
 
-    /// When `fireTimers` has something to do, in milliseconds of the monotonic clock.
+    /// When `fireTimers` must next be called, in monotonic milliseconds; nil if there is no timer.
     public var nextDeadline: Int64? {
         guard stage == .active else { return nil }
-        // The last proof's deadline is among those of the held answers.
+        // A queued proof is due at once unless one is in flight, whose deadline `commitDeadline` covers.
         if nextProof != nil && !isProving { return .min }
         guard let commitDeadline else { return machine.nextDeadline }
         return min(commitDeadline, machine.nextDeadline ?? .max)
@@ -131,7 +133,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         firstHeld + timedOutCount < held.count ? held[firstHeld + timedOutCount].deadline : nil
     }
 
-    /// Does everything that is due.
+    /// Handles everything that is due: commit time-outs, proofs of leadership and the machine's timers.
     public func fireTimers(_ now: CoordinatorMoment) {
         refuseOverdue(now)
         continueProofs(now)
@@ -142,8 +144,9 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    /// The records stay in the log and may still be committed, as if the answer had been lost. The code is
-    /// Kafka's: clients look for the coordinator and ask again.
+    /// Fails the requests whose records were not committed in time. The records stay in the log and may still
+    /// be committed, as if the response had been lost. As in Kafka, the error is COORDINATOR_NOT_AVAILABLE,
+    /// so that clients find the coordinator again and retry.
     private func refuseOverdue(_ now: CoordinatorMoment) {
         while let deadline = commitDeadline, deadline <= now.monotonicMilliseconds {
             let answers = exchange(&held[firstHeld + timedOutCount].answers, with: [])
@@ -179,7 +182,9 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    /// Earlier records prove nothing: followers may have confirmed them before another leader was elected.
+    /// The no-op record that must be committed before these responses are sent; nil if none is needed.
+    /// Earlier records do not prove leadership: followers may have acknowledged them before a new leader was
+    /// elected.
     private func proofOfLeadership(for effects: Machine.Effects) -> Machine.Record? {
         for answer in effects.answers {
             guard let request = waiting[answer.token]?.request else { continue }
@@ -192,7 +197,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private var isProving: Bool { lastProof.map { log.highWatermark < $0.endOffset } ?? false }
 
-    /// Appends the next proof once the last one is committed. While that is overdue, answers are refused.
+    /// Appends the next proof of leadership once the previous one is committed. If the previous one has timed
+    /// out, fails the requests that wait for the next.
     private func continueProofs(_ now: CoordinatorMoment) {
         guard stage == .active, nextProof != nil else { return }
         if !isProving, let next = nextProof.take() {
@@ -233,7 +239,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    /// The high watermark of the log may have moved.
+    /// Releases the responses and orders whose records are committed. Call it when the high watermark moves.
     public func advance() {
         if stage != .active { return }
         let committed = log.highWatermark
@@ -262,7 +268,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private func release(_ answers: [(token: ReplyToken, response: Response)], _ orders: [Machine.Order]) {
         for answer in answers {
-            // An answer may have had consequences that ended this; then all are answered.
+            // A reply callback may have ended the runtime, which has then answered all waiting requests.
             guard stage == .active else { return }
             guard let one = waiting.removeValue(forKey: answer.token) else {
                 invariantFailed("a request that was answered twice, or never made")
@@ -273,7 +279,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     }
 
     private func refuse(_ token: ReplyToken, _ code: ErrorCode) {
-        // A log that fails may end this before it says no.
+        // A failed append may already have ended the runtime, which has then answered this request.
         guard stage == .active else { return }
         guard let one = waiting.removeValue(forKey: token) else {
             invariantFailed("a request that was answered twice, or never made")
@@ -283,8 +289,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     // MARK: End
 
-    /// The partition is led elsewhere, or what was appended is lost: whoever waits is told `code`, in the
-    /// order in which they came, and so is whoever asks from now on.
+    /// Stops the runtime, because the leadership or appended records were lost. All waiting requests get
+    /// `code` in order of arrival, and so do all later requests.
     public func end(_ code: ErrorCode) {
         if case .ended = stage { return }
         stage = .ended(code)

@@ -2,27 +2,28 @@ internal import Base
 internal import KafkaProtocol
 public import RecordFormat
 
-/// All that is known of a transactional ID: who may use it, and what it is doing.
+/// The coordinator's state for one transactional ID: its producer ID and epoch, and its current transaction.
 public struct Transaction: Hashable, Sendable {
     public let id: String
     public var producerID: ProducerID
-    /// Before epochs ran out; none where they never have.
+    /// The producer ID that was replaced when its epochs were exhausted; `.none` if that never happened.
     public var previousProducerID = ProducerID.none
-    /// After the transaction that is ending, as its epochs have run out; none otherwise.
+    /// The producer ID to use after the ending transaction, if the epochs are exhausted; otherwise `.none`.
     public var nextProducerID = ProducerID.none
     public var producerEpoch: ProducerEpoch
-    /// The epoch before, of a producer that may not have heard of the new one. Not in the log, as in Kafka.
+    /// The epoch before the last bump, to recognize a retry by a producer that missed the new epoch. Kept
+    /// only in memory, as in Kafka.
     public var lastProducerEpoch = ProducerEpoch.none
     public var timeoutMilliseconds: Int32
     public var state = TransactionState.empty
     public var partitions: Set<TopicPartition> = []
-    /// When the transaction began; -1 before the first. Milliseconds since the Unix epoch, as the next.
+    /// When the transaction began; -1 before the first one. Both timestamps are Unix time in milliseconds.
     public var startTimestamp: Int64 = -1
     public var updateTimestamp: Int64
-    /// 2 where the client has its epoch counted up by each transaction (KIP-890).
+    /// The client's transaction version. With version 2, each transaction bumps the producer epoch (KIP-890).
     public var clientVersion: Int16 = 0
 
-    /// A new transactional ID.
+    /// Creates the state of a new transactional ID, with epoch 0.
     init(
         _ id: String, producerID: ProducerID, timeoutMilliseconds: Int32, _ now: CoordinatorMoment
     ) {
@@ -33,7 +34,7 @@ public struct Transaction: Hashable, Sendable {
         updateTimestamp = now.wallClockMilliseconds
     }
 
-    /// Nil for a state that nobody writes.
+    /// Restores the state from a log record. Returns nil if the record has an unknown transaction state.
     init?(_ id: String, _ value: TransactionLogValue) {
         guard let state = TransactionState(rawValue: value.transactionStatus) else { return nil }
         self.id = id
@@ -55,20 +56,20 @@ public struct Transaction: Hashable, Sendable {
 
     var producer: CoordinatorProducer { CoordinatorProducer(id: producerID, epoch: producerEpoch) }
 
-    /// As whom a client of version 2 goes on. It hears of that with the outcome, before the markers are
-    /// written.
+    /// The producer ID and epoch with which a client of transaction version 2 continues. It gets them in the
+    /// EndTxn response, before the markers are written.
     var successor: CoordinatorProducer {
         nextProducerID == .none
             ? producer : CoordinatorProducer(id: nextProducerID, epoch: ProducerEpoch(0))
     }
 
-    /// The last epoch is for fencing only: no producer is ever given it.
+    /// The highest producer epoch. It is used only for fencing, and never given to a producer.
     static let lastEpoch = Int16.max
-    /// Whether another epoch can be given.
+    /// Whether `epoch` cannot be bumped for a producer any more, so that a new producer ID is needed.
     static func isExhausted(_ epoch: ProducerEpoch) -> Bool { epoch.rawValue >= lastEpoch - 1 }
     var isExhausted: Bool { Self.isExhausted(producerEpoch) }
 
-    /// The last one stays: a log that others have written may have it in use.
+    /// The producer epoch plus one, capped at `lastEpoch`, which a log written by Kafka may already contain.
     private var nextEpoch: ProducerEpoch {
         ProducerEpoch(producerEpoch.rawValue == Self.lastEpoch ? Self.lastEpoch : producerEpoch.rawValue + 1)
     }
@@ -83,7 +84,7 @@ public struct Transaction: Hashable, Sendable {
             .sorted { $0.topic < $1.topic }
     }
 
-    // MARK: What becomes of it
+    // MARK: Transitions
 
     private func becoming(_ next: TransactionState, _ now: CoordinatorMoment) -> Transaction {
         invariant(state.mayBecome(next), "transaction \(id): \(state) to \(next)")
@@ -93,7 +94,7 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// A producer begins anew with another epoch.
+    /// Returns the state after InitProducerId: empty, with the given epoch and time-out.
     func begun(
         epoch: ProducerEpoch, lastEpoch: ProducerEpoch, timeoutMilliseconds: Int32, _ now: CoordinatorMoment
     ) -> Transaction {
@@ -106,9 +107,9 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// A producer begins anew with another ID, as the epochs of this one have run out.
+    /// Returns the state after InitProducerId with a new producer ID, because the epochs are exhausted.
     ///
-    /// - Parameter isKnown: the producer has said which epoch it has.
+    /// - Parameter isKnown: whether the request contained the producer's current ID and epoch.
     func begun(
         producerID: ProducerID, isKnown: Bool, timeoutMilliseconds: Int32, _ now: CoordinatorMoment
     ) -> Transaction {
@@ -120,7 +121,7 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// The transaction has these partitions too; it begins with the first.
+    /// Returns the state with these partitions added. Begins a transaction if none is ongoing.
     func adding(
         _ more: Set<TopicPartition>, clientVersion: Int16, _ now: CoordinatorMoment
     ) -> Transaction {
@@ -134,9 +135,9 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// The outcome is decided.
+    /// Returns the state PrepareCommit or PrepareAbort. For transaction version 2, also bumps the epoch.
     ///
-    /// - Parameter nextProducerID: that the producer goes on with, where its epochs have run out.
+    /// - Parameter nextProducerID: the producer's next ID if its epochs are exhausted, otherwise `.none`.
     func prepared(
         isCommit: Bool, clientVersion: Int16, nextProducerID: ProducerID, _ now: CoordinatorMoment
     ) -> Transaction {
@@ -154,7 +155,7 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// The transaction is aborted, and its producer locked out by an epoch that nobody is told.
+    /// Returns the state PrepareAbort with a bumped epoch that no client is given, which fences the producer.
     func fenced(_ now: CoordinatorMoment) -> Transaction {
         var result = becoming(.prepareAbort, now)
         result.producerEpoch = nextEpoch
@@ -163,7 +164,7 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// All partitions have the marker.
+    /// Returns the state CompleteCommit or CompleteAbort, for when all partitions have the marker.
     func completed(_ now: CoordinatorMoment) -> Transaction {
         var result = becoming(state == .prepareCommit ? .completeCommit : .completeAbort, now)
         result.partitions = []

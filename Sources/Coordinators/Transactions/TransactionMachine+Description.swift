@@ -2,7 +2,7 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// DescribeTransactions and ListTransactions.
+/// Handling of DescribeTransactions and ListTransactions.
 extension TransactionMachine {
     func describe(_ id: String) -> DescribeTransactionsResponse.TransactionState {
         guard !id.isEmpty else {

@@ -1,20 +1,22 @@
 internal import KafkaProtocol
 
-/// Requests that meet a transaction whose markers are being written wait for these: that takes a few
-/// milliseconds, while a client that is refused comes again after a pause of twenty and more.
+/// Requests that arrive while a transaction's markers are being written wait for them, instead of failing
+/// with CONCURRENT_TRANSACTIONS. The markers take a few milliseconds, whereas a client backs off for 20 or
+/// more.
 extension TransactionMachine {
     struct PatientRequest {
         let request: TransactionRequest
         let token: ReplyToken
-        /// When it is refused after all.
+        /// When the request stops waiting and fails with CONCURRENT_TRANSACTIONS, in monotonic milliseconds.
         let deadline: Int64
     }
 
-    /// Requests about one transactional ID that wait; clients have one or two, and partitions one each.
+    /// The maximum number of waiting requests per transactional ID. Normally there are one or two from the
+    /// client, and one for each partition.
     private static let patientLimit = 100
 
-    /// Has a request wait.
-    /// - Returns: false when it is to be refused.
+    /// Queues a request until the markers of its transactional ID are written.
+    /// - Returns: false if the request cannot wait and must be refused.
     func park(_ one: PatientRequest, _ now: CoordinatorMoment) -> Bool {
         guard one.deadline > now.monotonicMilliseconds, let id = one.request.patientID,
             patient[id]?.count ?? 0 < Self.patientLimit
@@ -24,7 +26,8 @@ extension TransactionMachine {
         return true
     }
 
-    /// Refuses whoever has waited for long enough.
+    /// Fails the waiting requests of a transactional ID whose deadline has passed, with
+    /// CONCURRENT_TRANSACTIONS.
     func refuseImpatient(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
         guard let waiting = patient[id] else { return }
         for one in waiting where one.deadline <= now.monotonicMilliseconds {
@@ -36,7 +39,7 @@ extension TransactionMachine {
 }
 
 extension TransactionRequest {
-    /// The transactional ID, of a request that may be done as soon as the transaction before it has ended.
+    /// The request's transactional ID if the request may wait for the previous transaction to end, else nil.
     fileprivate var patientID: String? {
         switch self {
         case .begin(let request, _): request.transactionalID
@@ -48,7 +51,7 @@ extension TransactionRequest {
 }
 
 extension TransactionResponse {
-    /// Whether another change of the same transaction stands against it.
+    /// Whether the response is the error CONCURRENT_TRANSACTIONS.
     var isConcurrent: Bool {
         switch self {
         case .begun(let response): response.errorCode == .concurrentTransactions

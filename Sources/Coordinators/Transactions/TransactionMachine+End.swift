@@ -1,22 +1,23 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// EndTxn: the outcome of a transaction.
+/// Handling of EndTxn. The result depends on the transaction's state and the client's transaction version
+/// ("decided": the commit or abort starts; "done": success without a change):
 ///
 ///     state            client of version 1              client of version 2 (KIP-890)
 ///                      commit         abort             commit         abort
 ///     Ongoing          decided        decided           decided        decided
-///     Empty            invalid state  invalid state     invalid state  decided, nothing to mark
+///     Empty            invalid state  invalid state     invalid state  decided, no markers
 ///     PrepareCommit    concurrent     invalid state     concurrent     invalid state
 ///     PrepareAbort     invalid state  concurrent        invalid state  concurrent
-///     CompleteCommit   done           invalid state     invalid state  decided, nothing to mark
-///       asked again                                     done           invalid state
-///     CompleteAbort    invalid state  done              invalid state  decided, nothing to mark
-///       asked again                                     invalid state  done
+///     CompleteCommit   done           invalid state     invalid state  decided, no markers
+///       on a retry                                      done           invalid state
+///     CompleteAbort    invalid state  done              invalid state  decided, no markers
+///       on a retry                                      invalid state  done
 ///
-/// In version 1 the same epoch goes through several transactions, so that one who asks again cannot be told
-/// from one who asks late. In version 2 each transaction ends with a new epoch: who asks again has the one
-/// before it, who has the new one waits for the markers, and whoever has any other is fenced.
+/// In version 1, several transactions share an epoch, so a retry cannot be distinguished from a delayed
+/// request. In version 2, each transaction ends with an epoch bump: a request with the previous epoch is a
+/// retry, one with the new epoch waits for the markers, and any other epoch is fenced.
 extension TransactionMachine {
     func end(
         _ request: EndTxnRequest, _ clientVersion: Int16, _ fresh: ProducerID?, _ now: CoordinatorMoment,
@@ -51,18 +52,18 @@ extension TransactionMachine {
         let prepared = transaction.prepared(
             isCommit: request.committed, clientVersion: clientVersion, nextProducerID: next, now)
         decide(prepared, now, &effects)
-        // What the producer goes on with.
+        // Return the producer ID and epoch for the producer's next transaction.
         return .ended(
             next == .none
                 ? EndTxnResponse(producerID: prepared.producerID, producerEpoch: prepared.producerEpoch)
                 : EndTxnResponse(producerID: next, producerEpoch: ProducerEpoch(0)))
     }
 
-    /// What one who asks may be.
+    /// How the producer epoch of an EndTxn request relates to the coordinator's state.
     private enum Claim {
-        /// The producer of the current epoch.
+        /// The request has the current producer epoch.
         case current
-        /// One who has asked before, and has not heard of the epoch that came of it.
+        /// The request is a retry: it has the epoch from before the bump that the first attempt caused.
         case again
     }
 
@@ -83,7 +84,8 @@ extension TransactionMachine {
     private func claimOfBumping(
         _ producer: CoordinatorProducer, _ transaction: Transaction
     ) -> Result<Claim, Refusal> {
-        // It has gone on already, and gives up what it has not begun: Kafka fences it for that.
+        // The producer already has the new epoch and aborts its next, still empty transaction. Let it wait
+        // for the markers; Kafka fences it in this case.
         if transaction.state.isPrepared && producer == transaction.successor {
             return .failure(Refusal(code: .concurrentTransactions))
         }
@@ -97,7 +99,7 @@ extension TransactionMachine {
         if producer.id != transaction.producerID {
             return .failure(Refusal(code: .invalidProducerIDMapping))
         }
-        // The last epoch is for fencing; nobody is told of it, unless another ID is there to go on with.
+        // The highest epoch normally means fencing. It counts as a bump only if a next producer ID is set.
         let isBumped =
             Int32(epoch) == Int32(producer.epoch.rawValue) + 1
             && (epoch < Transaction.lastEpoch || transaction.nextProducerID != .none)
@@ -113,7 +115,7 @@ extension TransactionMachine {
 
     private enum Outcome {
         case decided
-        /// As it was asked before.
+        /// The transaction has already ended as requested, so the request succeeds without a change.
         case done
         case refused(ErrorCode)
     }

@@ -1,9 +1,10 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// AddPartitionsToTxn: which partitions a transaction has.
+/// Handling of AddPartitionsToTxn: adds partitions to a transaction, or verifies that it has them.
 extension TransactionMachine {
-    /// - Returns: a code for each partition.
+    /// Adds partitions to the producer's transaction, and begins one if none is ongoing.
+    /// - Returns: an error code for each partition.
     func add(
         _ what: TransactionPartitions, _ clientVersion: Int16, _ now: CoordinatorMoment,
         _ effects: inout Effects
@@ -25,7 +26,8 @@ extension TransactionMachine {
         return what.refused(.none)
     }
 
-    /// What the partitions take in a record: names once, numbers of four bytes.
+    /// The size of the transaction's partitions in its record: each topic name once, four bytes per
+    /// partition.
     private func byteCount(_ transaction: Transaction) -> Int {
         var topics: NameSet = []
         var total = 4 * transaction.partitions.count
@@ -35,7 +37,8 @@ extension TransactionMachine {
         return total
     }
 
-    /// - Returns: a code for each partition.
+    /// Checks that the partitions are in the producer's ongoing transaction (KIP-890).
+    /// - Returns: an error code for each partition.
     func verify(_ what: TransactionPartitions) -> [ErrorCode] {
         switch transactionOf(what) {
         case .failure(let refusal): return what.refused(refusal.code)

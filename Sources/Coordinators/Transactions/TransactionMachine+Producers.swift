@@ -1,7 +1,7 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// InitProducerId with a transactional ID: who takes an ID locks out whoever has had it.
+/// Handling of InitProducerId with a transactional ID. A new producer fences the ID's previous producer.
 extension TransactionMachine {
     func begin(
         _ request: InitProducerIDRequest, _ fresh: ProducerID?, _ now: CoordinatorMoment,
@@ -25,7 +25,8 @@ extension TransactionMachine {
             return begun(
                 Transaction(id, producerID: fresh, timeoutMilliseconds: timeout, now), &effects)
         }
-        // Who says nothing of itself begins anew; who says what it has must have had it last (KIP-360).
+        // A request without a producer ID is a new producer. One with an ID and epoch must be the latest
+        // producer of this transactional ID (KIP-360).
         let known =
             request.producerID == .none
             ? nil : CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch)
@@ -39,7 +40,7 @@ extension TransactionMachine {
         case .empty, .completeCommit, .completeAbort: break
         }
         if let known, known != transaction.producer {
-            // It has not heard of the epoch that it was given.
+            // A retry by a producer that missed the response: return the same epoch without another bump.
             return begun(
                 transaction.begun(
                     epoch: transaction.producerEpoch, lastEpoch: transaction.lastProducerEpoch,
@@ -58,10 +59,10 @@ extension TransactionMachine {
                 now), &effects)
     }
 
-    /// Whether the producer is the one that has had the ID last, before or after its epoch was counted up.
+    /// Whether `known` is the latest producer of the transactional ID, before or after its last epoch bump.
     private func isLast(_ known: CoordinatorProducer, _ transaction: Transaction) -> Bool {
         if known == transaction.producer || known == transaction.successor { return true }
-        // Whoever began a transaction has heard of its epoch.
+        // The previous epoch is invalid once a transaction is ongoing: the producer has used the new one.
         guard transaction.state != .ongoing, transaction.lastProducerEpoch != .none,
             known.epoch == transaction.lastProducerEpoch
         else { return false }

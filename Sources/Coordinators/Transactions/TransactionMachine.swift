@@ -2,33 +2,34 @@ internal import Base
 public import KafkaProtocol
 public import RecordFormat
 
-/// The transactions of one partition of `__transaction_state`.
+/// The transaction coordinator's state machine for one partition of `__transaction_state`.
 public final class TransactionMachine: CoordinatorMachine {
-    /// What it is asked.
+    /// The requests that the transaction coordinator handles.
     public typealias Request = TransactionRequest
-    /// What it writes.
+    /// The records that the transaction coordinator writes to `__transaction_state`.
     public typealias Record = TransactionRecord
-    /// What it has others do.
+    /// The transaction coordinator's orders to the broker: transaction markers to write.
     public typealias Order = MarkerOrder
 
     struct Entry {
         var transaction: Transaction
-        /// Where the marker of a decided transaction is missing.
+        /// The partitions that still lack the marker of a prepared commit or abort.
         var unmarked: Set<TopicPartition> = []
     }
 
-    /// May be changed at any time.
+    /// The coordinator's settings. They may change at any time.
     public var settings: TransactionSettings
     private(set) var entries: NameDictionary<Entry> = [:]
-    /// IDs with a transaction that is not decided.
+    /// The transactional IDs with an ongoing transaction.
     private var open: NameSet = []
     private var deadlines = DeadlineQueue<TransactionTimer>()
-    /// Those that a look has found and that have yet to be dealt with.
+    /// The IDs that the periodic checks have found and that still need handling: timed-out transactions in
+    /// `overdue`, expired transactional IDs in `silent`.
     private var overdue: [String] = []
     private var silent: [String] = []
-    /// By transactional ID, in the order in which they came.
+    /// The requests that wait for a transaction's markers, by transactional ID, in order of arrival.
     var patient: NameDictionary<[PatientRequest]> = [:]
-    /// Requests that have waited and are done now, the next one last.
+    /// The requests that have finished waiting for markers and are ready to run, with the next one last.
     private var resumed: [PatientRequest] = []
 
     public init(_ settings: TransactionSettings) { self.settings = settings }
@@ -102,8 +103,9 @@ public final class TransactionMachine: CoordinatorMachine {
         effects.answer(one.token, response)
     }
 
-    /// A producer gives up after most refusals, and takes the end of a transaction for final. No producer has
-    /// the empty ID. Partitions are confirmed without a proof, which would cost a write for each.
+    /// Returns a no-op record (a tombstone for the empty ID, which no producer has) for responses that a
+    /// deposed coordinator must not give: most errors are fatal for a producer, and it treats InitProducerId
+    /// and EndTxn results as final. Confirming partitions needs no proof, which would cost a write each time.
     public func proofOfLeadership(
         for response: TransactionResponse, to request: TransactionRequest
     ) -> TransactionRecord? {
@@ -134,7 +136,8 @@ public final class TransactionMachine: CoordinatorMachine {
 
     // MARK: Outcomes
 
-    /// The outcome is decided: the record, and markers once it is committed.
+    /// Writes the PrepareCommit or PrepareAbort record, and orders the markers. They are sent only after the
+    /// record is committed, so that a crash cannot leave markers of an outcome that the log does not have.
     func decide(_ prepared: Transaction, _ now: CoordinatorMoment, _ effects: inout Effects) {
         effects.records.append(.state(prepared))
         if prepared.partitions.isEmpty {
@@ -177,7 +180,7 @@ public final class TransactionMachine: CoordinatorMachine {
     public func loaded(_ now: CoordinatorMoment, _ effects: inout Effects) {
         for id in entries.keys.sorted() {
             guard let entry = entries[id], entry.transaction.state.isPrepared else { continue }
-            // What has been written of the markers nobody knows: they are written again.
+            // The log does not say which markers were written before the restart, so write all of them again.
             if entry.unmarked.isEmpty {
                 deadlines.add(.completion(id), at: now.monotonicMilliseconds)
             } else {

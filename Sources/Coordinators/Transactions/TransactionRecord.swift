@@ -7,7 +7,7 @@ internal import RecordFormat
 /// A record of `__transaction_state`.
 public enum TransactionRecord: CoordinatorRecord, Equatable {
     case state(Transaction)
-    /// The transactional ID is forgotten.
+    /// A tombstone that deletes the transactional ID.
     case forgotten(String)
 
     private static let keyVersion: Int16 = 0
@@ -38,9 +38,10 @@ public enum TransactionRecord: CoordinatorRecord, Equatable {
         }
     }
 
-    /// Reads a record of the log; nil for a kind or a state that is not served.
+    /// Decodes a record of `__transaction_state`. Returns nil for an unknown key version or transaction
+    /// state.
     ///
-    /// - Throws: when a key of a kind that is known, or its value, cannot be read.
+    /// - Throws: if the key or value of a known record type is malformed.
     public init?(key: RawSpan, value: RawSpan?) throws(ProtocolError) {
         guard try MessageReader.leadingVersion(of: key) == Self.keyVersion else { return nil }
         let id = try TransactionLogKey(decodingVersioned: key).transactionalID

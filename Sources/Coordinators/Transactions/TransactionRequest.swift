@@ -1,18 +1,18 @@
 public import KafkaProtocol
 public import RecordFormat
 
-/// What the coordinator of one partition of `__transaction_state` is asked. Requests about several
-/// transactions are taken apart before.
+/// A request to the transaction coordinator of one partition of `__transaction_state`. The broker first
+/// splits Kafka requests that name several transactions.
 public enum TransactionRequest: CoordinatorRequest {
-    /// InitProducerId. A fresh producer ID comes with it once `producerIDNeeded` was answered.
+    /// InitProducerId. `fresh` is an unused producer ID, supplied after the response `producerIDNeeded`.
     case begin(InitProducerIDRequest, fresh: ProducerID?)
-    /// AddPartitionsToTxn, or what stands for it: a produce request or a commit of offsets.
+    /// AddPartitionsToTxn, sent by the client or implied by a Produce or TxnOffsetCommit request.
     case add(TransactionPartitions, clientVersion: Int16)
-    /// Whether the transaction has these partitions; changes nothing.
+    /// Checks whether the transaction contains these partitions, without changing anything.
     case verify(TransactionPartitions)
-    /// EndTxn; the fresh producer ID as in `begin`.
+    /// EndTxn. `fresh` is an unused producer ID, supplied after the response `producerIDNeeded`.
     case end(EndTxnRequest, clientVersion: Int16, fresh: ProducerID?)
-    /// These partitions have their marker, or are no more.
+    /// Reports that these partitions have the transaction's marker, or no longer exist.
     case marked(transactionalID: String, CoordinatorProducer, [TopicPartition])
     case describe(String)
     case list(TransactionFilter)
@@ -32,13 +32,13 @@ public enum TransactionRequest: CoordinatorRequest {
     }
 }
 
-/// Partitions that a producer says are in its transaction.
+/// The partitions to add to a producer's transaction, or to verify as part of it.
 public struct TransactionPartitions: Sendable {
     public let transactionalID: String
     public let producer: CoordinatorProducer
     public let partitions: [TopicPartition]
-    /// Whether the answer may wait for the markers of the transaction before: not where answers to others
-    /// would wait behind it.
+    /// Whether the response may wait for the previous transaction's markers. False if that would delay the
+    /// responses for other producers.
     public let mayWait: Bool
 
     public init(
@@ -54,30 +54,31 @@ public struct TransactionPartitions: Sendable {
     func refused(_ code: ErrorCode) -> [ErrorCode] { Array(repeating: code, count: partitions.count) }
 }
 
-/// Which transactions are listed. What is empty or nil lets all pass.
+/// The filter of a ListTransactions request. An empty or nil field matches all transactions.
 public struct TransactionFilter: Hashable, Sendable {
     public var states: Set<TransactionState> = []
     public var producerIDs: Set<ProducerID> = []
-    /// Only those that have been open for longer.
+    /// Matches only transactions that began more than this many milliseconds ago.
     public var durationMilliseconds: Int64?
 
     public init() {}
 }
 
-/// The answer to a `TransactionRequest`.
+/// The response to a `TransactionRequest`.
 public enum TransactionResponse: Sendable {
     case begun(InitProducerIDResponse)
-    /// A code for each partition, in their order.
+    /// An error code for each partition, in the order of the request.
     case partitions([ErrorCode])
     case ended(EndTxnResponse)
-    /// Nothing has happened: the same is to be asked again with a fresh producer ID.
+    /// The request needs a new producer ID. Nothing has changed, and the broker must resubmit it with one.
     case producerIDNeeded
     case marked
     case described(DescribeTransactionsResponse.TransactionState)
     case listed(ListTransactionsResponse)
 }
 
-/// Markers that are to be written, again and again until all partitions have them.
+/// An order to write a transaction's commit or abort markers. The broker retries until all partitions have
+/// one.
 public struct MarkerOrder: Hashable, Sendable {
     public let transactionalID: String
     public let producer: CoordinatorProducer

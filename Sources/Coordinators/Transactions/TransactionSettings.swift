@@ -1,26 +1,29 @@
-/// The settings that a transaction coordinator goes by. Times are milliseconds.
+/// The settings of a transaction coordinator. Times are in milliseconds.
 public struct TransactionSettings: Hashable, Sendable {
-    /// `transaction.max.timeout.ms`
+    /// The longest transaction time-out that a producer may request (`transaction.max.timeout.ms`).
     public var maximumTimeout: Int64 = 900_000
-    /// `transactional.id.expiration.ms`
+    /// How long an unused transactional ID is kept (`transactional.id.expiration.ms`).
     public var idExpiration: Int64 = 604_800_000
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`
+    /// The interval between checks for timed-out transactions
+    /// (`transaction.abort.timed.out.transaction.cleanup.interval.ms`).
     public var timeoutCheck: Int64 = 10_000
-    /// `transaction.remove.expired.transaction.cleanup.interval.ms`
+    /// The interval between checks for expired transactional IDs
+    /// (`transaction.remove.expired.transaction.cleanup.interval.ms`).
     public var expirationCheck: Int64 = 3_600_000
-    /// `add.partitions.to.txn.retry.backoff.max.ms`
+    /// How long a request may wait for the previous transaction's markers
+    /// (`add.partitions.to.txn.retry.backoff.max.ms`).
     public var markerPatience: Int64 = 100
-    /// Bytes of UTF-8 in a transactional ID. Frameworks put together some hundred.
+    /// The maximum length of a transactional ID in UTF-8 bytes. Frameworks generate IDs of a few hundred.
     public var maximumIDByteCount = 1_024
-    /// Transactional IDs of one partition, a million with the usual number of partitions; some 300 bytes
-    /// each.
+    /// The maximum number of transactional IDs per partition, which makes a million with the default number
+    /// of partitions. Each takes about 300 bytes.
     public var maximumIDCount = 20_000
-    /// Partitions of one transaction; each costs a marker.
+    /// The maximum number of partitions in one transaction. Each one needs a marker.
     public var maximumPartitionCount = 10_000
-    /// Bytes of the partitions of one transaction as the log has them. They are in one record, which has to
-    /// fit a batch whatever becomes of the transaction.
+    /// The maximum encoded size of one transaction's partitions. They are stored in a single record, which
+    /// must fit into a batch in every later state of the transaction.
     public var maximumPartitionByteCount = 512 << 10
-    /// When a completion that the log refused is tried again.
+    /// The delay before retrying a CompleteCommit or CompleteAbort record that the log refused.
     public var retry: Int64 = 1_000
 
     public init() {}

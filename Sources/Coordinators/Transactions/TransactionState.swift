@@ -1,26 +1,26 @@
-/// What a transactional ID is doing, by Kafka's names and numbers.
+/// The state of a transactional ID, with Kafka's names and numbers.
 ///
-///     from                            to               when
-///     Empty                           Empty            a producer begins anew
-///     Empty, CompleteX                Ongoing          the first partition is added
-///     Empty, CompleteX                PrepareAbort     a client of version 2 aborts what it never began
-///     Ongoing                         Ongoing          another partition is added
-///     Ongoing                         PrepareCommit    the client commits
-///     Ongoing                         PrepareAbort     the client aborts, the time is over, or another
-///                                                      producer takes the ID
-///     PrepareCommit                   CompleteCommit   all partitions have the marker
-///     PrepareAbort                    CompleteAbort    all partitions have the marker
-///     CompleteX                       Empty            a producer begins anew
-///     Empty, CompleteX                Dead             nobody has used the ID for long
+///     from                to               when
+///     Empty               Empty            InitProducerId
+///     Empty, CompleteX    Ongoing          the first partition is added
+///     Empty, CompleteX    PrepareAbort     a client of transaction version 2 aborts an empty transaction
+///     Ongoing             Ongoing          another partition is added
+///     Ongoing             PrepareCommit    the client commits
+///     Ongoing             PrepareAbort     the client aborts, the transaction times out, or another
+///                                          producer takes over the ID
+///     PrepareCommit       CompleteCommit   all partitions have the marker
+///     PrepareAbort        CompleteAbort    all partitions have the marker
+///     CompleteX           Empty            InitProducerId
+///     Empty, CompleteX    Dead             the unused ID expires
 ///
-/// From Prepare on the outcome is decided: it is in the log, and whoever comes later goes on with it.
+/// Once a Prepare state is in the log, the outcome is final: any later coordinator completes it.
 public enum TransactionState: Int8, CaseIterable, Sendable {
     case empty = 0
     case ongoing, prepareCommit, prepareAbort, completeCommit, completeAbort, dead
-    /// Kafka has it in memory only, between two appends that are one here.
+    /// Kafka's in-memory state while it fences a producer. dmq fences in one append, and never enters it.
     case prepareEpochFence
 
-    /// Kafka's name.
+    /// The state's name in Kafka, as in DescribeTransactions and ListTransactions.
     public var name: String {
         switch self {
         case .empty: "Empty"
@@ -34,9 +34,9 @@ public enum TransactionState: Int8, CaseIterable, Sendable {
         }
     }
 
-    /// Whether the outcome is decided and markers are on their way.
+    /// Whether the commit or abort is decided and its markers are being written.
     var isPrepared: Bool { self == .prepareCommit || self == .prepareAbort }
-    /// Whether there is no transaction.
+    /// Whether no transaction is ongoing or being completed.
     var isIdle: Bool { self == .empty || self == .completeCommit || self == .completeAbort }
 
     func mayBecome(_ next: TransactionState) -> Bool {

@@ -1,13 +1,13 @@
-/// Reads regular expressions in the syntax of RE2, as far as names of topics need it:
+/// Parses regular expressions in the subset of RE2 syntax that topic names need:
 ///
-///     xy x|y x* x+ x? x{n,m}   with ? behind a repetition, which changes nothing here
+///     xy x|y x* x+ x? x{n,m}   a ? after a repetition (non-greedy) is accepted and has no effect
 ///     (x) (?:x) (?<name>x) (?P<name>x) (?i) (?i:x)      flags i m s U
 ///     . [a-z] [^a-z] [[:alpha:]] \d \w \s \D \W \S
 ///     ^ $ \A \z
 ///     \. and other punctuation, \a \f \n \r \t \v, \x41, \x{41}, \Q...\E
 ///
-/// What would take more than linear time (backward references, looking around) is no part of that syntax.
-/// Word boundaries and Unicode's classes are refused, as no name of a topic needs them.
+/// RE2 has no backreferences or lookaround, which would need more than linear time. Word boundaries and
+/// Unicode classes are refused, because topic names do not need them.
 struct PatternParser {
     private struct Flags {
         var foldsCase = false
@@ -21,7 +21,7 @@ struct PatternParser {
 
     static let byteLimit = 4_096
     private static let depthLimit = 100
-    /// RE2's.
+    /// The largest count in `{n,m}`, the same as in RE2.
     private static let repetitionLimit = 1_000
 
     static func parse(_ pattern: String) throws(PatternError) -> PatternNode {
@@ -70,7 +70,7 @@ struct PatternParser {
         while let byte = next, byte != UInt8(ascii: "|"), byte != UInt8(ascii: ")") {
             if take("\\Q") {
                 quoted(&nodes)
-                // What follows repeats the last character.
+                // A repetition operator after \Q...\E applies only to the last quoted character.
                 if let last = nodes.popLast() { nodes.append(try repeated(last)) }
                 continue
             }
@@ -80,7 +80,7 @@ struct PatternParser {
         return nodes.count == 1 ? nodes[0] : .sequence(nodes)
     }
 
-    /// Up to \E everything is what it is.
+    /// Parses the text after \Q as literal bytes, up to \E.
     private mutating func quoted(_ nodes: inout [PatternNode]) {
         while place < text.count && !take("\\E") {
             nodes.append(literal(text[place]))
@@ -105,7 +105,7 @@ struct PatternParser {
             throw .nothingToRepeat(quote(from: start))
         case UInt8(ascii: "\\"): return try escape()
         default:
-            // A character of several bytes is repeated as a whole.
+            // Keep the bytes of a multi-byte UTF-8 character together, so that a repetition covers all.
             var nodes = [literal(byte)]
             while byte >= 0xC0, let more = next, more & 0xC0 == 0x80 {
                 nodes.append(literal(more))
@@ -135,14 +135,14 @@ struct PatternParser {
         let (least, most) = bounds
         guard least <= Self.repetitionLimit, most.map({ $0 <= Self.repetitionLimit && $0 >= least }) ?? true
         else { throw .badRepetition(quote(from: start)) }
-        // One behind another means something else in other syntaxes.
+        // Refuse stacked repetitions such as x*+, which have a different meaning in other regex dialects.
         let end = place
         if take("*") || take("+") || take("?") || counts() != nil { throw .badRepetition(quote(from: start)) }
         place = end
         return .repetition(atom, least: least, most: most)
     }
 
-    /// {n}, {n,} or {n,m}; what looks otherwise is an ordinary brace.
+    /// Parses {n}, {n,} or {n,m}. For anything else returns nil and consumes nothing: the brace is a literal.
     private mutating func counts() -> (Int, Int?)? {
         let start = place
         guard take("{"), let least = number() else {
@@ -179,7 +179,7 @@ struct PatternParser {
             if take("P<") || take("<") {
                 try groupName()
             } else if try readFlags() {
-                // The flags hold for the rest of the group that they stand in.
+                // Flags such as (?i) apply to the rest of the enclosing group.
                 return .nothing
             }
         }
@@ -198,7 +198,8 @@ struct PatternParser {
         }
     }
 
-    /// - Returns: whether that was all, and no group follows.
+    /// Parses the flags after `(?`.
+    /// - Returns: true if they end with `)`, false if they end with `:` and the body of a group follows.
     private mutating func readFlags() throws(PatternError) -> Bool {
         let start = place
         var isOn = true
@@ -206,7 +207,7 @@ struct PatternParser {
             switch try take() {
             case UInt8(ascii: "i"): flags.foldsCase = isOn
             case UInt8(ascii: "s"): flags.dotIsAll = isOn
-            // Lines there are none, and who is greedy does not matter.
+            // Multi-line and ungreedy have no effect: names have one line and must match as a whole.
             case UInt8(ascii: "m"), UInt8(ascii: "U"): break
             case UInt8(ascii: "-") where isOn: isOn = false
             case UInt8(ascii: ":"): return false
@@ -245,7 +246,7 @@ extension PatternParser {
         }
     }
 
-    /// The byte that stands behind a backslash; nil for what is no single one.
+    /// The byte that an escape sequence denotes, given the character after the backslash; nil if unsupported.
     private mutating func escaped(_ byte: UInt8) throws(PatternError) -> UInt8? {
         switch byte {
         case UInt8(ascii: "a"): return 7
@@ -256,7 +257,7 @@ extension PatternParser {
         case UInt8(ascii: "r"): return 13
         case UInt8(ascii: "x"): return try hexadecimal()
         default:
-            // Punctuation only: letters and digits may come to mean something.
+            // Only punctuation escapes to itself. Escaped letters and digits are reserved.
             return byte < 0x80 && !ByteSet.word.contains(byte) || byte == UInt8(ascii: "_") ? byte : nil
         }
     }
@@ -273,11 +274,11 @@ extension PatternParser {
             place += 1
         }
         if isBraced && !take("}") { return nil }
-        // Beyond ASCII there is no name that it could match.
+        // Refuse values beyond ASCII, which no topic name contains.
         return count > 0 && (isBraced || count == 2) && value < 0x80 ? UInt8(value) : nil
     }
 
-    /// What is in brackets.
+    /// Parses a character class such as [a-z], after its opening bracket.
     private mutating func bracket() throws(PatternError) -> PatternNode {
         let start = place - 1
         let isInverted = take("^")

@@ -1,4 +1,4 @@
-/// Bytes that may stand at a place.
+/// A set of byte values as a 256-bit mask: a character class of a regular expression.
 struct ByteSet: Hashable, Sendable {
     private var words: SIMD4<UInt64> = .zero
 
@@ -8,7 +8,7 @@ struct ByteSet: Hashable, Sendable {
     static let upper = ByteSet(UInt8(ascii: "A")...UInt8(ascii: "Z"))
     static let letters = lower.union(upper)
     static let word = letters.union(digits).union(ByteSet(UInt8(ascii: "_")))
-    /// Space, tab, line feed, form feed, carriage return: what Perl means by it.
+    /// Perl's \s class: space, tab, line feed, form feed and carriage return.
     static let space = ByteSet([9, 10, 12, 13, 32])
     static let newline = ByteSet(10)
 
@@ -36,7 +36,7 @@ struct ByteSet: Hashable, Sendable {
         return result
     }
 
-    /// With the other case of each letter.
+    /// The set with both the upper and the lower case of each ASCII letter that it contains.
     var foldingCase: ByteSet {
         var result = self
         for byte in UInt8(ascii: "a")...UInt8(ascii: "z") {
@@ -47,12 +47,12 @@ struct ByteSet: Hashable, Sendable {
     }
 }
 
-/// A regular expression, taken apart.
+/// A node in the syntax tree of a regular expression.
 indirect enum PatternNode: Equatable, Sendable {
     case byte(ByteSet)
     case sequence([PatternNode])
     case choice([PatternNode])
-    /// Nil: as often as there are.
+    /// Repeats a node from `least` to `most` times. A nil `most` means no upper limit.
     case repetition(PatternNode, least: Int, most: Int?)
     case begin
     case end
@@ -60,7 +60,7 @@ indirect enum PatternNode: Equatable, Sendable {
     static let nothing = PatternNode.sequence([])
 }
 
-/// Why an expression is none, or none that is served.
+/// The reason why a regular expression is invalid or not supported.
 public enum PatternError: Error, Hashable, Sendable, CustomStringConvertible {
     case tooLong(byteCount: Int, limit: Int)
     case tooDeep

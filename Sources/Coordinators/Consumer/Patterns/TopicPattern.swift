@@ -1,10 +1,10 @@
 internal import Base
 
-/// A regular expression for names of topics (KIP-848): a name matches as a whole or not at all, in time that
-/// grows with its length only.
+/// A compiled regular expression for topic names (KIP-848). It must match the whole name, and takes time
+/// linear in the name's length.
 ///
-/// The expression becomes a machine that is in several states at a time (Thompson, 1968), of which the sets
-/// that come up are remembered, so that a byte of a name mostly costs one look into a table.
+/// The expression is compiled to an NFA (Thompson, 1968). The sets of NFA states that occur are cached as DFA
+/// states, so most bytes of a name cost one table lookup.
 public struct TopicPattern {
     private enum Instruction {
         case byte(ByteSet, next: Int)
@@ -14,13 +14,13 @@ public struct TopicPattern {
         case match
     }
 
-    /// A set of instructions that the machine is at.
+    /// A cached DFA state: the set of NFA instructions that are active at the same time.
     private struct Stage {
-        /// Rising.
+        /// The indexes of the active instructions, ascending.
         let instructions: [Int]
-        /// Whether a name may end here.
+        /// Whether this is an accepting state: a name that ends here matches.
         let isEnd: Bool
-        /// Where each byte leads; -1 where nobody has looked.
+        /// The next state for each byte value; -1 if not computed yet.
         var next: [Int32]
     }
 
@@ -28,15 +28,15 @@ public struct TopicPattern {
     private var stages: [Stage] = []
     private var known: [[Int]: Int32] = [:]
     private var first: Int32 = 0
-    /// How many parts of the expression have been taken, each as often as it is repeated.
+    /// The number of syntax nodes compiled so far, counting each repetition. Bounded by `emissionLimit`.
     private var emitted = 0
-    /// What matching has cost, in instructions that were looked at.
+    /// The work done by matching so far, in bytes and instructions examined.
     private(set) var cost = 0
 
-    /// RE2J's own bound is of this order; a stage is at most as large.
+    /// The maximum number of instructions, of the same order as RE2J's limit. It also bounds a state's size.
     private static let programLimit = 2_000
     private static let emissionLimit = 20_000
-    /// More are not remembered at a time.
+    /// The maximum number of cached DFA states. The cache is cleared when it is full.
     private static let stageLimit = 400
 
     public init(_ pattern: String) throws(PatternError) {
@@ -53,9 +53,10 @@ public struct TopicPattern {
         program.append(instruction)
     }
 
-    /// Appends what leads from its start to the instruction behind it.
+    /// Compiles `node`: appends instructions that match it and then continue at the following instruction.
     private mutating func emit(_ node: PatternNode) throws(PatternError) {
-        // What is empty makes no instruction, and repeated often enough takes for ever nonetheless.
+        // Count nodes too: an empty node emits no instruction, but nested repetitions of it could take
+        // forever.
         emitted += 1
         if emitted > Self.emissionLimit { throw .tooLarge }
         switch node {
@@ -93,7 +94,7 @@ public struct TopicPattern {
         for end in ends { program[end] = .split(program.count, program.count) }
     }
 
-    /// Each one more may be the last.
+    /// Compiles up to `count` optional repetitions of `node`. Before each one, matching can skip to the end.
     private mutating func emitOptional(_ node: PatternNode, _ count: Int) throws(PatternError) {
         var splits: [Int] = []
         for _ in 0..<count {
@@ -150,7 +151,8 @@ public struct TopicPattern {
         return number
     }
 
-    /// All instructions that are reached without a byte. Those that wait for the end of the name stay.
+    /// The epsilon closure: the instructions reachable from `places` without consuming a byte. End anchors
+    /// stay in the result, to be checked when the name ends.
     private mutating func closure(_ places: [Int], atBegin: Bool, atEnd: Bool) -> [Int] {
         var seen = Set<Int>()
         var open = places
