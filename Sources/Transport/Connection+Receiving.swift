@@ -147,16 +147,19 @@ extension Connection {
     private func refuseLength(_ length: Int32) {
         let isNegative = length < 0
         lane.counters.countRefusal(isNegative ? .badLength : .frameTooLarge)
+        let hint =
+            if isNegative {
+                "the peer does not use the Kafka protocol"
+            } else if decoder.maximumByteCount < settings.maximumFrameByteCount {
+                "the client has not authenticated; check its security.protocol"
+            } else {
+                "raise socket.request.max.bytes, or let the client send smaller batches"
+            }
         lane.refusals.write(
             .warn, "request refused by its length", now: lane.now,
             [
                 LogField("peer", peer), LogField("bytes", length),
-                LogField("maximum", settings.maximumFrameByteCount),
-                LogField(
-                    "hint",
-                    isNegative
-                        ? "what came is not the Kafka protocol"
-                        : "raise socket.request.max.bytes, or let the client send smaller batches"),
+                LogField("maximum", decoder.maximumByteCount), LogField("hint", hint),
             ])
         close(.badLength(length))
     }

@@ -154,6 +154,7 @@ struct AuthenticationTests {
         try client.send(bytes: announcement)
         #expect(client.hasEnded())
         #expect(node.sink.lines(containing: "request refused by its length").count == 1)
+        #expect(node.sink.lines(containing: "the client has not authenticated; check").count == 1)
         let authenticated = try node.client()
         _ = try Self.plain(authenticated, "\0alice\0wonder")
         try authenticated.metadata(

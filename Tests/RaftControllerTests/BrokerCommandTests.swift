@@ -202,6 +202,15 @@ struct BrokerCommandTests {
         #expect(image.clientQuotas[ClientQuotaEntity([user])].isEmpty)
     }
 
+    @Test("an entity with one invalid quota keeps all its quotas")
+    func refusedQuotas() throws {
+        var image = MetadataImage()
+        let entity = ClientQuotaEntity([.init(type: "user", name: "u")])
+        let change = AlterClientQuotas([.init(entity, ["consumer_byte_rate": 100, "producer_byte_rate": -1])])
+        #expect(try image.run(change)[0].refusal?.code == .invalidRequest)
+        #expect(image.clientQuotas[entity].isEmpty)
+    }
+
     @Test("settings of what does not exist are refused")
     func settings() throws {
         var image = try brokersImage(1)

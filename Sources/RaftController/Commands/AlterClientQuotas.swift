@@ -50,14 +50,17 @@ public struct AlterClientQuotas: ControllerCommand {
                 }
                 let kind = try QuotaEntityKind(change.entity)
                 let current = image.clientQuotas[change.entity]
+                // Collected apart, so that a refused entity changes nothing.
+                var new: [MetadataRecord] = []
                 for (key, value) in change.values.sorted(by: { $0.key < $1.key }) {
                     try kind.check(key, value)
                     // Write a record only if the value changes.
                     if current[key] != value {
-                        records.append(.clientQuota(change.entity.record(key, value)))
+                        new.append(.clientQuota(change.entity.record(key, value)))
                     }
                 }
-                try context.checkCount(records.count)
+                try context.checkCount(records.count + new.count)
+                records += new
                 outcomes.append(EntityOutcome(entity: change.entity, refusal: nil))
             } catch {
                 outcomes.append(EntityOutcome(entity: change.entity, refusal: error))
