@@ -236,6 +236,7 @@ let package = Package(
             name: "SimulationKit", dependencies: ["Base", "SystemIO", "RecordFormat"],
             path: "Tests/SimulationKit",
             swiftSettings: strict),
+        .target(name: "SimulationSeeds", path: "Tests/SimulationSeeds", swiftSettings: strict),
         tests("BaseTests", ["Base", "CommandLineKit", "TextFormats", "Names"]),
         tests(
             "SystemIOTests",
@@ -248,7 +249,7 @@ let package = Package(
         tests(
             "ReplicationTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "Replication", "SimulationKit"]),
-        tests("RaftConsensusTests", ["Base", "RaftConsensus"], exclude: ["Scenarios"]),
+        tests("RaftConsensusTests", ["Base", "RaftConsensus", "SimulationSeeds"], exclude: ["Scenarios"]),
         tests("SecurityTests", ["Base", "TextFormats", "SystemIO", "Security"]),
         tests("KafkaProtocolTests", ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"]),
         tests(
@@ -260,10 +261,11 @@ let package = Package(
             "RaftControllerTests",
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
-                "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit",
+                "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds",
             ]),
         tests(
-            "CoordinatorsTests", ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators"]),
+            "CoordinatorsTests",
+            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"]),
         tests(
             "BrokerTests",
             [
@@ -287,9 +289,11 @@ let package = Package(
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-                "SimulationKit", "CStableHashing",
+                "SimulationKit", "CStableHashing", "SimulationSeeds",
             ]),
-        tests("SimulationTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit"]),
+        tests(
+            "SimulationTests",
+            ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit", "SimulationSeeds"]),
         tests(
             "FormatTests", ["Base", "SystemIO", "RecordFormat", "LogStorage"], resources: [.copy("Golden")]),
         fuzzers,

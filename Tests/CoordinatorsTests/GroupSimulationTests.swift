@@ -1,4 +1,5 @@
 import KafkaProtocol
+import SimulationSeeds
 import Testing
 
 @testable import Coordinators
@@ -6,7 +7,7 @@ import Testing
 @Suite struct GroupSimulationTests {
     @Test(
         "groups lose nothing, and come to rest, whatever becomes of clients, network and coordinator",
-        arguments: simulationSeeds(10))
+        arguments: Seeds.range(10, cost: 10))
     func random(seed: UInt64) throws {
         let simulation = GroupSimulation(seed: seed)
         try simulation.run(until: 400_000)

@@ -1,16 +1,6 @@
 import Base
-import Foundation
 
 @testable import Coordinators
-
-/// Seeds of simulations: `usual` many, or a tenth of `DMQ_SEEDS`, as each takes ten times as long as those of
-/// other modules; from `DMQ_FIRST_SEED` on.
-func simulationSeeds(_ usual: UInt64) -> ClosedRange<UInt64> {
-    let environment = ProcessInfo.processInfo.environment
-    let first = environment["DMQ_FIRST_SEED"].flatMap { UInt64($0) } ?? 1
-    let asked = environment["DMQ_SEEDS"].flatMap { UInt64($0) }
-    return first...(first + (asked.map { max($0 / 10, 1) } ?? usual) - 1)
-}
 
 /// The time of a simulation and its luck: events come one after the other, each at its moment, and no time
 /// passes but between them.

@@ -1,5 +1,6 @@
 import Base
 import RaftConsensus
+import SimulationSeeds
 import Testing
 
 /// What voters do when the leader closes its connections: with the time-outs of the product, in virtual time.

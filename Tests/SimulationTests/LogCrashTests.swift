@@ -1,26 +1,12 @@
 import Base
-import Foundation
 import SimulationKit
+import SimulationSeeds
 import SystemIO
 import Testing
 
-/// How many seeds, and from which on: `tools/seeds` sets them, a failure's seed is replayed with them.
-enum Seeds {
-    static let first = ProcessInfo.processInfo.environment["DMQ_FIRST_SEED"].flatMap(UInt64.init) ?? 1
-    static let count = ProcessInfo.processInfo.environment["DMQ_SEEDS"].flatMap(UInt64.init)
-
-    /// `count` seeds unless the environment says how many.
-    static func range(_ standard: UInt64) -> Range<UInt64> { first..<first + (count ?? standard) }
-}
-
 @Suite("A log under crashes")
 struct LogCrashTests {
-    /// What every test run takes; `tools/seeds` runs as many more as asked for.
-    #if DEBUG
-        private static let standardCount: UInt64 = 1000
-    #else
-        private static let standardCount: UInt64 = 10_000
-    #endif
+    private static let seeds = Seeds.range(debug: 1000, release: 10_000)
 
     /// Seeds in parts, so that the parts run side by side.
     private static let parts: UInt64 = 8
@@ -41,7 +27,7 @@ struct LogCrashTests {
     func operations(part: Int) throws {
         var counts: [String: Int] = [:]
         var failures = 0
-        for seed in Seeds.range(Self.standardCount) where seed % Self.parts == UInt64(part) {
+        for seed in Self.seeds where seed % Self.parts == UInt64(part) {
             let (census, failure) = Self.run(seed, &counts)
             if let failure {
                 Issue.record("\(failure)")
@@ -51,7 +37,7 @@ struct LogCrashTests {
             let held = census?.held ?? []
             #expect(held.isEmpty, "seed \(seed): left behind: \(held)")
         }
-        guard Seeds.count == nil else { return }
+        guard Seeds.requestedCount == nil else { return }
         for what in Self.mustBeMet { #expect(counts[what] ?? 0 > 0, "\(what): \(counts)") }
     }
 

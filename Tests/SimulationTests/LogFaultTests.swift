@@ -1,5 +1,6 @@
 import Base
 import SimulationKit
+import SimulationSeeds
 import SystemIO
 import Testing
 
@@ -16,7 +17,7 @@ struct LogFaultTests {
     }
 
     /// Of each kind; `tools/seeds` takes more.
-    private static let workloadCount = Int(max(3, (Seeds.count ?? 0) / 2500))
+    private static let workloadCount = Int(max(3, (Seeds.requestedCount ?? 0) / 2500))
 
     /// Three logs that are not compacted, and three whose compaction comes as far as putting a segment in the
     /// place of others.

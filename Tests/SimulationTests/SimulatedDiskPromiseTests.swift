@@ -1,5 +1,6 @@
 import Base
 import SimulationKit
+import SimulationSeeds
 import SystemIO
 import Testing
 

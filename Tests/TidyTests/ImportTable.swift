@@ -119,6 +119,7 @@ let moduleRules: [ModuleRule] = [
         system: ["Foundation", "Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),
     ModuleRule("CAllocationCounter", level: 0, []),
+    ModuleRule("SimulationSeeds", level: 0, [], system: ["Foundation"]),
     ModuleRule(
         "SimulationKit", level: 3, ["Base", "SystemIO", "RecordFormat", "LogStorage"],
         system: ["Glibc", "Synchronization"]),
@@ -146,7 +147,7 @@ let moduleRules: [ModuleRule] = [
         "RaftControllerTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
-            "RaftController", "RaftConsensus", "SimulationKit",
+            "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds",
         ], system: testing),
     ModuleRule(
         "LogStorageTests", level: testLevel,
@@ -155,14 +156,16 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "KafkaProtocolTests", level: testLevel, ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"],
         system: testing),
-    ModuleRule("RaftConsensusTests", level: testLevel, ["Base", "RaftConsensus"], system: testing),
+    ModuleRule(
+        "RaftConsensusTests", level: testLevel, ["Base", "RaftConsensus", "SimulationSeeds"], system: testing),
     ModuleRule(
         "TransportTests", level: testLevel,
         ["Base", "SystemIO", "Transport", "SimulationKit", "CAllocationCounter"],
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,
-        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators"], system: testing),
+        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"],
+        system: testing),
     ModuleRule(
         "BrokerTests", level: testLevel,
         [
@@ -177,11 +180,11 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-            "SimulationKit", "CStableHashing",
+            "SimulationKit", "CStableHashing", "SimulationSeeds",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,
-        ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit"],
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit", "SimulationSeeds"],
         system: testing + ["Synchronization"]),
     ModuleRule(
         "FormatTests", level: testLevel, ["Base", "SystemIO", "RecordFormat", "LogStorage"], system: testing),

@@ -1,22 +1,23 @@
 import CStableHashing
+import SimulationSeeds
 import Testing
 
 @Suite("Whole nodes under faults")
 struct ClusterSimulationTests {
     @Test("no acknowledged record, transaction or committed offset is lost, and none is seen twice")
     func allFaults() throws {
-        try run(simulationSeeds(debug: 1, release: 6), faultMilliseconds: 3000)
+        try run(Seeds.range(debug: 1, release: 6), faultMilliseconds: 3000)
     }
 
     @Test("nor with one kind of fault alone", arguments: ClusterFault.allCases)
     func oneFault(_ fault: ClusterFault) throws {
         try run(
-            simulationSeeds(debug: 1, release: 2, share: UInt64(ClusterFault.allCases.count)), [fault],
+            Seeds.range(debug: 1, release: 2, cost: UInt64(ClusterFault.allCases.count)), [fault],
             faultMilliseconds: 1500)
     }
 
     private func run(
-        _ seeds: ClosedRange<UInt64>, _ faults: [ClusterFault]? = nil, faultMilliseconds: UInt64
+        _ seeds: Range<UInt64>, _ faults: [ClusterFault]? = nil, faultMilliseconds: UInt64
     ) throws {
         var broken: [String] = []
         var counts = (acknowledged: 0, committed: 0, consumed: 0)

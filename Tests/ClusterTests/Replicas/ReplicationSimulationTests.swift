@@ -1,3 +1,4 @@
+import SimulationSeeds
 import Testing
 
 @Suite("Replicas under faults")
@@ -6,7 +7,7 @@ struct ReplicationSimulationTests {
     func faults() throws {
         var broken: [String] = []
         var acknowledged = 0
-        for seed in simulationSeeds(debug: 6, release: 20) where broken.count < 3 {
+        for seed in Seeds.range(debug: 6, release: 20) where broken.count < 3 {
             let simulation = try ReplicationSimulation(seed: seed)
             if let failure = simulation.run() {
                 let lines = simulation.trace.suffix(60) + simulation.sink.lines(atLeast: .error).suffix(5)

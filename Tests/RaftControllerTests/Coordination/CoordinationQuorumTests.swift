@@ -1,19 +1,9 @@
-import Foundation
+import SimulationSeeds
 import Testing
 
 @testable import RaftController
 
-/// How many seeds, and from where: `DMQ_SEEDS` and `DMQ_FIRST_SEED` ask for others.
-private let seeds: ClosedRange<UInt64> = {
-    let environment = ProcessInfo.processInfo.environment
-    let first = environment["DMQ_FIRST_SEED"].flatMap { UInt64($0) } ?? 1
-    #if DEBUG
-        let usual: UInt64 = 4
-    #else
-        let usual: UInt64 = 15
-    #endif
-    return first...(first + (environment["DMQ_SEEDS"].flatMap { UInt64($0) } ?? usual) - 1)
-}()
+private let seeds = Seeds.range(debug: 4, release: 15)
 
 @Suite("Sessions, leases and keys on a quorum")
 struct CoordinationQuorumTests {

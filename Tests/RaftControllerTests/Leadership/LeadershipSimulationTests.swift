@@ -1,22 +1,12 @@
 import ClusterMetadata
-import Foundation
 import KafkaProtocol
 import RecordFormat
+import SimulationSeeds
 import Testing
 
 @testable import RaftController
 
-/// How many seeds, and from where: `DMQ_SEEDS` and `DMQ_FIRST_SEED` ask for others.
-private let seeds: ClosedRange<UInt64> = {
-    let environment = ProcessInfo.processInfo.environment
-    let first = environment["DMQ_FIRST_SEED"].flatMap { UInt64($0) } ?? 1
-    #if DEBUG
-        let usual: UInt64 = 60
-    #else
-        let usual: UInt64 = 1000
-    #endif
-    return first...(first + (environment["DMQ_SEEDS"].flatMap { UInt64($0) } ?? usual) - 1)
-}()
+private let seeds = Seeds.range(debug: 60, release: 1000)
 
 extension LeadershipSimulation {
     /// One thing that happens in a cluster.

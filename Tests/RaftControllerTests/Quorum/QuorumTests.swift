@@ -1,20 +1,10 @@
-import Foundation
 import RecordFormat
+import SimulationSeeds
 import Testing
 
 @testable import RaftController
 
-/// How many seeds, and from where: `DMQ_SEEDS` and `DMQ_FIRST_SEED` ask for others.
-private let seeds: ClosedRange<UInt64> = {
-    let environment = ProcessInfo.processInfo.environment
-    let first = environment["DMQ_FIRST_SEED"].flatMap { UInt64($0) } ?? 1
-    #if DEBUG
-        let usual: UInt64 = 3
-    #else
-        let usual: UInt64 = 20
-    #endif
-    return first...(first + (environment["DMQ_SEEDS"].flatMap { UInt64($0) } ?? usual) - 1)
-}()
+private let seeds = Seeds.range(debug: 3, release: 20)
 
 @Suite("A quorum of controllers")
 struct QuorumTests {
