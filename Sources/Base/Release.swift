@@ -1,5 +1,5 @@
-/// Which dmq this is.
+/// The release that this build belongs to. docs/upgrades.md lists the earlier ones.
 public enum Release {
-    /// As `--version` prints it, and as its clients and nodes make themselves known to brokers (KIP-511).
-    public static let version = "0.1.0"
+    /// Printed by `--version`, and sent to brokers in ApiVersions requests (KIP-511).
+    public static let version = "0.3.0"
 }
