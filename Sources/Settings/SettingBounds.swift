@@ -1,21 +1,21 @@
-/// Which values of its type a setting takes.
+/// The limits on a setting's value, in addition to its type.
 public enum SettingBounds: Sendable, Equatable {
     case any
-    /// - or: a single value outside the range with a meaning of its own, such as -1.
+    /// - or: one more allowed value outside the range, with a special meaning, such as -1.
     case integers(ClosedRange<Int64>, or: Int64? = nil)
     case numbers(ClosedRange<Double>)
-    /// Text or a list with something in it.
+    /// A string or list that is not empty.
     case notEmpty
-    /// A list in which nothing stands twice.
+    /// A list without duplicates.
     case different
 
-    /// Whole numbers from `minimum` on, and `special` where one has a meaning of its own.
+    /// Integers of at least `minimum`. The overload also allows the value `special`.
     public static func atLeast(_ minimum: Int64) -> SettingBounds { .integers(minimum...Int64.max) }
     public static func atLeast(_ minimum: Int64, or special: Int64) -> SettingBounds {
         .integers(minimum...Int64.max, or: special)
     }
 
-    /// Takes text that is of the setting's type.
+    /// Whether a value is within the bounds. `text` must already be valid for the setting's type.
     func contains(_ text: String) -> Bool {
         switch self {
         case .any: true
@@ -27,7 +27,7 @@ public enum SettingBounds: Sendable, Equatable {
         }
     }
 
-    /// Half a sentence, "at least 1"; nil where everything is taken.
+    /// The bounds as a phrase for messages, such as "at least 1"; nil if there are none.
     public var text: String? {
         switch self {
         case .any: nil

@@ -1,9 +1,9 @@
 internal import Base
 internal import TextFormats
 
-/// Another key for a setting. Of several synonyms the first one that has a value decides.
+/// An alternative key for a setting. Of several synonyms, the first one that has a value applies.
 public struct SettingSynonym: Sendable, Equatable {
-    /// The unit of the synonym, in the milliseconds of the setting.
+    /// The unit of the synonym. The raw value is the factor that converts it to the setting's milliseconds.
     public enum Conversion: Int64, Sendable {
         case none = 1
         case fromMinutes = 60_000
@@ -36,19 +36,19 @@ public struct SettingDescriptor: Sendable {
     public let scope: SettingScope
     public let type: SettingType
     public let unit: SettingUnit
-    /// The default; nil: none, or that of a synonym.
+    /// The default value; nil if there is none, or if a synonym provides it.
     public let defaultText: String?
     public let bounds: SettingBounds
-    /// The form of its values, as half a sentence: "a whole number of bytes".
+    /// The expected format as a phrase for messages, such as "a whole number of bytes".
     public let form: String
     /// When a changed value takes effect; nil for topic settings, which take effect at once.
     public let updateMode: UpdateMode?
-    /// A broker's: the keys that give the value, this one among them; the first that is set decides.
-    /// A topic's: the keys of the broker that give the value where the topic does not.
+    /// For a broker setting: all keys that can set it, including its own; the first that is set applies. For
+    /// a topic setting: the broker keys that provide the value if the topic does not set it.
     public let synonyms: [SettingSynonym]
-    /// One sentence without a capital and a full stop.
+    /// The description for users: one sentence, without an initial capital or a full stop.
     public let meaning: String
-    /// Values are never shown.
+    /// Whether the value is a secret, which reports and messages must not show.
     public var isSensitive: Bool { type == .password }
     private let isOfType: @Sendable (String) -> Bool
 
@@ -84,17 +84,17 @@ public struct SettingDescriptor: Sendable {
         isOfType = other.isOfType
     }
 
-    /// The same setting under another name and without a default: for one listener.
+    /// Returns a copy with another name and no default, for the per-listener form of a setting.
     func named(_ name: String) -> SettingDescriptor { SettingDescriptor(self, name: name) }
 
-    /// Refuses a value that is not of the setting's type or not within its bounds. Numbers are plain ones, as
-    /// in Kafka.
+    /// Throws if a value does not match the setting's type or bounds. Numbers must have no unit, as in Kafka.
     public func check(_ text: String) throws(SettingError) {
         if isOfType(text) && bounds.contains(text) { return }
         throw refusal(of: text, number: try? unit.read(trimmed(text)))
     }
 
-    /// The text to store for a value that a person gives, in which numbers may have units of their own.
+    /// Converts a value typed by a user to the text to store. Numbers may have units, such as `1GiB` or
+    /// `14d`.
     ///
     /// - Throws: `invalid` for a text that is not a value of this setting.
     public func text(fromCommandLine input: String) throws(SettingError) -> String {
@@ -114,7 +114,7 @@ public struct SettingDescriptor: Sendable {
         throw refusal(of: plain, number: number)
     }
 
-    /// Whether values are numbers, for which there are other spellings.
+    /// Whether values are quantities, which users may write with units or digit separators.
     private var countsSomething: Bool {
         switch type {
         case .int, .long, .short: true
@@ -127,8 +127,8 @@ public struct SettingDescriptor: Sendable {
 
     private var limits: String { form + (bounds.text.map { ", \($0)" } ?? "") }
 
-    /// Names the limit that a value is beyond, and the nearest value that is valid.
-    /// - Parameter number: that the text stands for, if it is one.
+    /// Builds the error for an invalid value, with the violated limit and the nearest valid value.
+    /// - Parameter number: the numeric value of `text`, if it has one.
     private func refusal(of text: String, number: Int64?) -> SettingError {
         var expected = limits
         if let number, countsSomething {
@@ -137,13 +137,13 @@ public struct SettingDescriptor: Sendable {
                 expected += ", at most \(range.upperBound)"
             }
             let nearest = min(max(number, range.lowerBound), range.upperBound)
-            // Most limits are off at -1, which is no substitute for -2.
+            // Do not suggest -1 for other negative numbers: it usually means "no limit".
             if nearest >= 0 && String(nearest) != text { expected += "; write \(nearest)" }
         }
         return .invalid(name: name, value: shown(text), expected: expected)
     }
 
-    /// Whole numbers that both type and bounds allow.
+    /// The integers that both the type and the bounds allow.
     private var range: ClosedRange<Int64> {
         let ofType: ClosedRange<Int64> =
             switch type {
@@ -155,7 +155,7 @@ public struct SettingDescriptor: Sendable {
         return ofType
     }
 
-    /// A value as people read it: `7 days`, `no limit`; nil where it is best shown as it is.
+    /// Formats a value for people, such as `7 days` or `no limit`; nil if the plain value is best.
     public func readable(_ text: String) -> String? {
         if type == .double { return Double(text) == .greatestFiniteMagnitude ? "no limit" : nil }
         guard let number = Int64(text) else { return nil }

@@ -3,20 +3,20 @@ public import TextFormats
 
 /// Why a key or a value is refused. Every description names the key, the value and a valid alternative.
 public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// The text names the setting that was most likely meant (`SettingTable.nearest`).
+    /// An unknown key. The message suggests the most similar known one (`SettingTable.nearest`).
     case unknown(name: String, scope: SettingScope)
-    /// A setting of the other scope.
-    /// - counterparts: what sets the same here.
+    /// A topic setting given for a broker, or a broker setting given for a topic.
+    /// - counterparts: the equivalent keys in `scope`.
     case misplaced(name: String, scope: SettingScope, counterparts: [String])
-    /// A setting of Kafka's for something that dmq does not have.
+    /// A Kafka setting for a feature that dmq does not have.
     case unserved(name: String, reason: String)
-    /// - expected: half a sentence, "a whole number of bytes".
+    /// - expected: the valid values as a phrase, such as "a whole number of bytes".
     case invalid(name: String, value: String, expected: String)
-    /// Values that are good one by one and not together.
+    /// Values that are valid individually but contradict each other.
     case conflict(String)
-    /// A change of what only a start can change.
+    /// An attempt to change a read-only setting while the broker runs.
     case readOnly(name: String)
-    /// A change for all brokers of what each has for itself.
+    /// An attempt to change a per-broker setting for all brokers at once.
     case perBrokerOnly(name: String)
     case missingValue(name: String)
     case givenTwice(name: String)
@@ -57,20 +57,20 @@ public indirect enum SettingError: Error, Equatable, Sendable, CustomStringConve
     }
 }
 
-/// Everything that is wrong with a file or a command line, so that one start shows all of it.
+/// All errors in a settings file and a command line, so that one failed start reports them together.
 public struct SettingErrors: Error, Equatable, Sendable, CustomStringConvertible {
-    /// At least one.
+    /// The errors; never empty.
     public let errors: [SettingError]
 
     public init(errors: [SettingError]) { self.errors = errors }
 
-    /// One a line.
+    /// The messages, one per line.
     public var description: String { errors.map(\.description).joined(separator: "\n") }
 }
 
 /// A key or value that does not stop a start and may still be a mistake.
 public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
-    /// What is remarkable about it.
+    /// The cause of a warning.
     public enum Kind: Sendable {
         /// The key is known and has no effect.
         case ignored
@@ -84,9 +84,9 @@ public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
 
     public let kind: Kind
     public let name: String
-    /// In the file, counted from 1; nil for the command line.
+    /// The line in the file, counted from 1; nil for the command line.
     public let line: Int?
-    /// Half a sentence.
+    /// The explanation, as a phrase that `description` completes.
     public let reason: String
 
     init(_ kind: Kind = .ignored, name: String, line: Int? = nil, reason: String) {
@@ -96,7 +96,7 @@ public struct SettingWarning: Equatable, Sendable, CustomStringConvertible {
         self.reason = reason
     }
 
-    /// Whether it is most likely a mistake, and not a file that was made for Kafka.
+    /// Whether the warning probably shows a mistake, rather than a valid Kafka key that dmq ignores.
     public var isMistake: Bool { kind != .ignored }
 
     public var description: String {

@@ -1,4 +1,4 @@
-/// The type of a setting as DescribeConfigs tells it (KIP-569); raw values are the protocol's.
+/// The type of a setting as DescribeConfigs reports it (KIP-569). Raw values are those of the protocol.
 public enum SettingType: Int8, Sendable, CaseIterable {
     case boolean = 1
     case string = 2
@@ -9,7 +9,7 @@ public enum SettingType: Int8, Sendable, CaseIterable {
     case list = 7
     case password = 9
 
-    /// The word for it in tables.
+    /// The name of the type in the documentation's tables.
     public var name: String {
         switch self {
         case .boolean: "boolean"
@@ -24,20 +24,20 @@ public enum SettingType: Int8, Sendable, CaseIterable {
     }
 }
 
-/// What a setting belongs to.
+/// The kind of resource that a setting configures.
 public enum SettingScope: Sendable, Equatable {
-    /// A node: from its file and its command line, some also while it runs.
+    /// A node setting, from the file or the command line. Some can also be changed while the node runs.
     case broker
-    /// A topic: over what the broker says for all of them.
+    /// A topic setting, which overrides the broker's default for topics.
     case topic
 }
 
 /// When a changed value of a broker's setting takes effect. Topic settings always do at once.
 public enum UpdateMode: String, Sendable, CaseIterable {
-    /// With the next start.
+    /// At the next start of the node.
     case readOnly = "read-only"
-    /// At once, for one broker.
+    /// Immediately; can only be set for one broker at a time.
     case perBroker = "per-broker"
-    /// At once, for all brokers or for one.
+    /// Immediately; can be set for all brokers or for one.
     case clusterWide = "cluster-wide"
 }

@@ -1,7 +1,7 @@
 internal import Base
 public import TextFormats
 
-/// What a setting's number counts.
+/// The unit of a numeric setting.
 public enum SettingUnit: String, Sendable, CaseIterable {
     case none = ""
     case bytes
@@ -11,10 +11,10 @@ public enum SettingUnit: String, Sendable, CaseIterable {
     case minutes = "min"
     case hours = "h"
     case percent = "%"
-    /// A part of a whole, 0 ... 1.
+    /// A fraction from 0 to 1.
     case share
 
-    /// The unit in a sentence: "a whole number of bytes".
+    /// The unit spelled out for messages, as in "a whole number of bytes".
     var words: String {
         switch self {
         case .none: ""
@@ -57,7 +57,8 @@ public enum SettingUnit: String, Sendable, CaseIterable {
         }
     }
 
-    /// A number as people read it, where that is shorter and exact: `1 GiB`, `7 days`; nil where it is not.
+    /// Formats a number in a larger unit, such as `1 GiB` or `7 days`; nil if no larger unit divides it
+    /// exactly.
     public func readable(_ number: Int64) -> String? {
         guard number > 0 else { return nil }
         let steps: [(size: Int64, name: String)] =

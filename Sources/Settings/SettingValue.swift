@@ -1,11 +1,11 @@
 /// A Swift type that a setting's value may have. Values are written as in Kafka's property files.
 public protocol SettingValue: Sendable, Equatable {
     static var settingType: SettingType { get }
-    /// What the text has to be, for messages: "true or false".
+    /// The expected format as a phrase for messages, such as "true or false".
     static func form(in unit: SettingUnit) -> String
-    /// The value of a setting that nothing gives one to and that has no default; nil where there must be one.
+    /// The value of a setting that is not set and has no default; nil if the type requires a value.
     static var absent: Self? { get }
-    /// Nil for text that is none of this type. White space around it does not count.
+    /// Parses a value, ignoring surrounding white space. Returns nil if the text is not valid for this type.
     init?(settingText: String)
     /// The value as it is stored and shown; nil for `absent`.
     var settingText: String? { get }
@@ -29,7 +29,7 @@ extension Bool: SettingValue {
     }
 }
 
-/// Kafka's int: 32 bits, whatever Swift's has.
+/// Kafka's type int, limited to 32 bits although Swift's `Int` is wider.
 extension Int: SettingValue {
     public static var settingType: SettingType { .int }
     public static func form(in unit: SettingUnit) -> String { wholeNumber(in: unit) }
@@ -77,7 +77,7 @@ extension String: SettingValue {
     public init?(settingText: String) { self = trimmed(settingText) }
 }
 
-/// A setting that may be without a value. So is a text or list that is given as empty.
+/// The value of an optional setting. An empty string or list counts as not set.
 extension Optional: SettingValue where Wrapped: SettingValue {
     public static var settingType: SettingType { Wrapped.settingType }
     public static func form(in unit: SettingUnit) -> String { Wrapped.form(in: unit) }
@@ -94,7 +94,7 @@ extension Optional: SettingValue where Wrapped: SettingValue {
     }
 }
 
-/// One of a few words.
+/// An enum whose raw values are the allowed values of a setting.
 public protocol SettingChoice: SettingValue, RawRepresentable<String>, CaseIterable {}
 
 extension SettingChoice {
@@ -110,9 +110,9 @@ extension SettingChoice {
     public init?(settingText: String) { self.init(rawValue: trimmed(settingText)) }
 }
 
-/// What a list may consist of; written between commas.
+/// An element of a setting that is a comma-separated list.
 public protocol SettingListElement: SettingValue {
-    /// Half a sentence, plural: "addresses of the form HOST:PORT".
+    /// The expected format of the elements as a plural phrase, such as "addresses of the form HOST:PORT".
     static var listForm: String { get }
 }
 
@@ -140,14 +140,14 @@ extension Array: SettingValue where Element: SettingListElement {
     }
 }
 
-/// The parts of a list, without white space around them. Empty text is an empty list.
+/// Splits a comma-separated list and trims each element. Empty text is an empty list.
 func listParts(_ text: String) -> [String] {
     let content = trimmed(text)
     if content.isEmpty { return [] }
     return content.split(separator: ",", omittingEmptySubsequences: false).map { trimmed(String($0)) }
 }
 
-/// Without white space around it.
+/// Returns `text` without leading and trailing white space.
 func trimmed(_ text: String) -> String {
     guard let first = text.first, let last = text.last, isSpace(first) || isSpace(last) else { return text }
     let tail = text.drop(while: isSpace)

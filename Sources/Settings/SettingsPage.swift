@@ -1,9 +1,8 @@
 internal import Base
 
-/// The tables of docs/configuration.md, out of the table of settings.
+/// Generates the tables of docs/configuration.md from the table of settings.
 ///
-/// The page keeps its own words: what is written here goes between a line `<!-- table: NAME -->` and the next
-/// line `<!-- end -->`.
+/// Only the text between a line `<!-- table: NAME -->` and the next line `<!-- end -->` is replaced.
 public enum SettingsPage {
     /// A default that is not Kafka's.
     public struct Difference: Sendable {
@@ -13,7 +12,7 @@ public enum SettingsPage {
         public let reason: String
     }
 
-    /// Where a default is not that of Kafka 4.1, and why.
+    /// The defaults that differ from those of Kafka 4.1, with the reasons.
     public static let differences: [Difference] = [
         Difference(name: "process.roles", kafka: "", reason: "a node without settings is a whole cluster"),
         Difference(name: "node.id", kafka: "-1", reason: "a node without settings works"),
@@ -22,26 +21,25 @@ public enum SettingsPage {
         Difference(name: "retention.ms", kafka: "604800000", reason: "two weeks survive a holiday"),
         Difference(name: "log.retention.hours", kafka: "168", reason: "two weeks survive a holiday"),
         Difference(
-            name: "controller.quorum.election.timeout.ms", kafka: "1000", reason: "elections take this long"),
+            name: "controller.quorum.election.timeout.ms", kafka: "1000", reason: "faster elections"),
         Difference(
             name: "controller.quorum.election.backoff.max.ms", kafka: "1000",
-            reason: "elections take this long"),
+            reason: "faster elections"),
         Difference(
             name: "controller.quorum.fetch.timeout.ms", kafka: "2000",
-            reason: "a controller that has gone is replaced within a second"),
+            reason: "a failed controller is replaced within a second"),
         Difference(
             name: "controller.quorum.request.timeout.ms", kafka: "2000",
-            reason: "no longer than a leader is waited for"),
+            reason: "matches the fetch time-out"),
         Difference(
             name: "metadata.log.segment.bytes", kafka: "1073741824",
-            reason: "what a snapshot stands for is deleted by whole segments"),
+            reason: "records that a snapshot covers are only deleted in whole segments"),
         Difference(
             name: "min.insync.replicas", kafka: "1",
-            reason: "acknowledged records are on two machines, where there are two"),
+            reason: "acknowledged records are on two machines if the topic is replicated"),
         Difference(
             name: "default.replication.factor", kafka: "1",
-            reason: "topics are replicated where they can"
-                + " be"),
+            reason: "topics are replicated if there are several brokers"),
         Difference(
             name: "offsets.topic.replication.factor", kafka: "3",
             reason: "a cluster of fewer than three brokers works"),
@@ -53,7 +51,7 @@ public enum SettingsPage {
             reason: "a cluster of fewer than three brokers works"),
         Difference(
             name: "replica.lag.time.max.ms", kafka: "30000",
-            reason: "a follower that hangs holds producers up for ten seconds, not for thirty"),
+            reason: "a stalled follower delays producers for ten seconds instead of thirty"),
         Difference(
             name: "replica.fetch.max.bytes", kafka: "1048576",
             reason: "two of librdkafka's largest batches fit in one fetch, which saves CPU time"),
@@ -62,10 +60,10 @@ public enum SettingsPage {
             reason: "high watermarks are written with the other checkpoints, which sync all logs"),
         Difference(
             name: "socket.send.buffer.bytes", kafka: "102400",
-            reason: "records go out with fewer system calls"),
+            reason: "records are sent with fewer system calls"),
         Difference(
             name: "socket.receive.buffer.bytes", kafka: "102400",
-            reason: "the kernel fits them to the connection"),
+            reason: "the kernel adapts the buffer to the connection"),
         Difference(name: "sasl.enabled.mechanisms", kafka: "GSSAPI", reason: "there is no Kerberos"),
         Difference(
             name: "sasl.mechanism.inter.broker.protocol", kafka: "GSSAPI", reason: "there is no Kerberos"),
@@ -73,7 +71,7 @@ public enum SettingsPage {
             name: "sasl.mechanism.controller.protocol", kafka: "GSSAPI", reason: "there is no Kerberos"),
         Difference(
             name: "security.inter.broker.protocol", kafka: "PLAINTEXT",
-            reason: "a node with one listener uses that, whatever it speaks"),
+            reason: "a node with one listener uses it, whatever its protocol"),
         Difference(
             name: "group.coordinator.rebalance.protocols", kafka: "classic,consumer,streams",
             reason: "there is no protocol for streams"),
@@ -94,7 +92,7 @@ public enum SettingsPage {
         }
     }
 
-    /// The page with its tables as they are now.
+    /// Returns `page` with all its tables regenerated.
     public static func updated(_ page: String) -> String {
         var result: [Substring] = []
         var isOld = false
@@ -177,7 +175,7 @@ public enum SettingsPage {
         return setting.readable(text) ?? text
     }
 
-    /// The type or the words, the unit, the bounds.
+    /// The cell of the "values" column: the type or the allowed words, the unit and the bounds.
     private static func values(_ setting: SettingDescriptor) -> String {
         let isPlain = setting.type == .string && setting.form == "text"
         var text = setting.type == .string && !isPlain ? setting.form : setting.type.name

@@ -21,10 +21,10 @@ public struct TopicSetting<Value: SettingValue>: Sendable {
     public let descriptor: SettingDescriptor
     public var name: String { descriptor.name }
     public let defaultValue: Value
-    /// The broker's settings that hold for topics without a value of their own.
+    /// The broker settings that provide the value for topics that do not set it.
     let brokerDescriptors: [SettingDescriptor]
 
-    /// - Parameter broker: the broker's keys in the order of their say; the last has the default.
+    /// - Parameter broker: the equivalent broker keys, highest precedence first; the last has the default.
     init(
         _ name: String, default defaultValue: Value, _ bounds: SettingBounds = .any,
         _ unit: SettingUnit = .none, broker: [SettingSynonym] = [], meaning: String
@@ -47,7 +47,8 @@ public struct TopicSetting<Value: SettingValue>: Sendable {
         let first = all[0].name
         let meaning =
             isFirst
-            ? "`\(topicSetting)` of topics without their own" : "the same, where `\(first)` is not set"
+            ? "the default for the topic setting `\(topicSetting)`"
+            : "the default for the topic setting `\(topicSetting)` if `\(first)` is not set"
         let mode = isFirst ? UpdateMode.clusterWide : .readOnly
         let defaultText = isLast ? value.settingText : nil
         switch synonym.conversion {
@@ -65,7 +66,7 @@ public struct TopicSetting<Value: SettingValue>: Sendable {
 }
 
 extension SettingBounds {
-    /// For the same setting in a larger unit: only what is below the range stays out.
+    /// The bounds for a synonym in a larger unit (minutes or hours): only the lower bound is kept.
     fileprivate var lowered: SettingBounds {
         guard case .integers(let range, let special) = self else { return self }
         return .integers(range.lowerBound...Int64.max, or: special)

@@ -1,9 +1,8 @@
-/// Where something listens or is reached.
+/// A network address to listen on or connect to.
 public struct HostAndPort: Sendable, Hashable, CustomStringConvertible {
-    /// A name or an address, an IPv6 one without brackets; empty where every address of the machine is
-    /// meant.
+    /// A host name or IP address (IPv6 without brackets); empty means all addresses of the machine.
     public let host: String
-    /// 0: any that is free.
+    /// The TCP port; 0 means any free port.
     public let port: UInt16
 
     public init(host: String, port: UInt16) {
@@ -31,7 +30,7 @@ public struct HostAndPort: Sendable, Hashable, CustomStringConvertible {
         self.init(host: String(host), port: port)
     }
 
-    /// Letters, digits, and what stands between them in names and in addresses with a zone.
+    /// Whether a byte may occur in a host name or IP address, including an IPv6 zone.
     private static func isHostByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "z"),
@@ -42,7 +41,8 @@ public struct HostAndPort: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// Means every address of the machine, so that nobody else can connect to it.
+    /// Whether the host means all addresses of the machine. Such an address can be bound, but not connected
+    /// to.
     public var isWildcard: Bool { host.isEmpty || host == "0.0.0.0" || host == "::" }
 }
 
@@ -59,7 +59,7 @@ extension HostAndPort: SettingListElement {
 
 /// A listener's name and its address, `NAME://HOST:PORT`.
 public struct ListenerAddress: Sendable, Hashable, SettingListElement {
-    /// In capitals, as Kafka compares them.
+    /// The listener name in upper case, as Kafka compares it.
     public let name: String
     public let address: HostAndPort
 
@@ -83,7 +83,7 @@ public struct ListenerAddress: Sendable, Hashable, SettingListElement {
     }
 }
 
-/// The name of a listener: letters, digits, `_` and `-`, compared in capitals.
+/// The name of a listener: letters, digits, `_` and `-`, stored in upper case.
 public struct ListenerName: Sendable, Hashable, SettingListElement {
     public let text: String
 
@@ -108,7 +108,7 @@ public struct ListenerName: Sendable, Hashable, SettingListElement {
     }
 }
 
-/// What is spoken on a listener.
+/// The security protocol of a listener: with or without TLS and SASL.
 public enum SecurityProtocol: String, SettingChoice {
     case plaintext = "PLAINTEXT"
     case tls = "SSL"
@@ -118,7 +118,7 @@ public enum SecurityProtocol: String, SettingChoice {
     public var hasTLS: Bool { self == .tls || self == .saslTLS }
     public var hasSasl: Bool { self == .saslPlaintext || self == .saslTLS }
 
-    /// Kafka's number, as metadata records have it.
+    /// Kafka's ID of the protocol, as stored in metadata records.
     public var number: Int16 {
         switch self {
         case .plaintext: 0
@@ -134,7 +134,7 @@ public struct ListenerProtocol: Sendable, Hashable, SettingListElement {
     public let name: String
     public let securityProtocol: SecurityProtocol
 
-    /// Kafka has the whole map as one string.
+    /// A string, because Kafka declares the whole map as one string.
     public static var settingType: SettingType { .string }
     public static func form(in unit: SettingUnit) -> String { "a pair of the form NAME:PROTOCOL" }
     public static var listForm: String {
@@ -180,7 +180,7 @@ public struct QuorumVoter: Sendable, Hashable, SettingListElement {
     }
 }
 
-/// How many connections one address may have, `HOST:COUNT`.
+/// One entry of `max.connections.per.ip.overrides`, `HOST:COUNT`.
 public struct ConnectionLimit: Sendable, Hashable, SettingListElement {
     public let host: String
     public let count: Int
@@ -204,12 +204,12 @@ public struct ConnectionLimit: Sendable, Hashable, SettingListElement {
     }
 }
 
-/// A partition's replica on a broker, `PARTITION:BROKER`, or all of a topic's, `*`.
+/// One entry of a list of throttled replicas: `PARTITION:BROKER`, or `*` for all replicas of the topic.
 public struct ThrottledReplica: Sendable, Hashable, SettingListElement {
-    /// Nil: all partitions, on all brokers.
+    /// The throttled replica; nil means all partitions on all brokers.
     public let replica: Replica?
 
-    /// Which copy of which partition.
+    /// A replica, identified by partition and broker.
     public struct Replica: Sendable, Hashable {
         public let partition: Int32
         public let brokerID: Int32

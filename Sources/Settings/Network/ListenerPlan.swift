@@ -1,21 +1,21 @@
 internal import Base
 
-/// One listener of a node: where it listens, and what others are told of it.
+/// One listener of a node, with the address that it binds and the one that it advertises.
 public struct Listener: Sendable, Equatable {
-    /// In capitals.
+    /// The listener name in upper case.
     public let name: String
     public let securityProtocol: SecurityProtocol
-    /// Where to bind.
+    /// The address to bind.
     public let bind: HostAndPort
-    /// What clients are told, of a controller's listener the other nodes; nil: nobody is told of it. Where
-    /// the host is empty the machine's name is to be told, where the port is 0 the one that was bound.
+    /// The address published to clients, or to other nodes for a controller listener; nil if none is
+    /// published. An empty host stands for the machine's name, and port 0 for the port that was bound.
     public let advertised: HostAndPort?
-    /// Only nodes come here, for the controller. Clients are not told of it.
+    /// Whether this is a controller listener, which only nodes use and which is not advertised to clients.
     public let isController: Bool
 }
 
 extension Listener {
-    /// Whether an address leads here for certain; another name of this machine is not known for one.
+    /// Whether `server` certainly is this listener's address. Other names of this machine are not recognized.
     fileprivate func isReached(at server: HostAndPort) -> Bool {
         if server == advertised { return true }
         let isLocal = ["localhost", "127.0.0.1", "::1"].contains(server.host)
@@ -23,22 +23,23 @@ extension Listener {
     }
 }
 
-/// The network side of a node, out of `listeners` and all that belongs to it.
+/// The validated network configuration of a node, derived from `listeners` and related settings.
 public struct ListenerPlan: Sendable, Equatable {
-    /// In the order of `listeners`.
+    /// All listeners, in the order of the setting `listeners`.
     public let listeners: [Listener]
-    /// Over which brokers speak with each other; nil without the broker's role.
+    /// The name of the inter-broker listener; nil if the node is not a broker.
     public let interBroker: String?
-    /// What is spoken on the listener of controllers, this node's or others'.
+    /// The security protocol of the controller listener, on this node and on others.
     public let controllerSecurity: SecurityProtocol
-    /// Nil: the node is a quorum of its own, or asks the bootstrap servers.
+    /// The configured voters; nil if the node is the only voter or finds the quorum through
+    /// `bootstrapServers`.
     public let voters: [QuorumVoter]?
-    /// Where to ask for the controllers, where no voters are named; empty also where all that is named is
-    /// this node's own listener, as in the file that comes with Kafka 4.
+    /// The addresses through which the node finds the controllers if no voters are configured. Empty if the
+    /// setting only names this node's own listener, as the sample file of Kafka 4 does.
     public let bootstrapServers: [HostAndPort]
     public let roles: Set<NodeRole>
 
-    /// - Throws: everything that does not fit together.
+    /// - Throws: all conflicts between the settings.
     public init(_ values: SettingValues) throws(SettingErrors) {
         var reader = ListenerPlanReader(values: values)
         let plan = reader.read()
@@ -59,7 +60,7 @@ public struct ListenerPlan: Sendable, Equatable {
     }
 }
 
-/// Reads a `ListenerPlan` and gathers what is wrong.
+/// Builds a `ListenerPlan` from settings and collects all errors.
 private struct ListenerPlanReader {
     let values: SettingValues
     var errors: [SettingError] = []
@@ -88,7 +89,7 @@ private struct ListenerPlanReader {
             bootstrapServers: voters == nil ? otherServers(listeners) : [], roles: roles)
     }
 
-    /// `controller.quorum.bootstrap.servers`, if one of them is another node's.
+    /// Returns `controller.quorum.bootstrap.servers`, or no servers if all of them are this node.
     private func otherServers(_ listeners: [Listener]) -> [HostAndPort] {
         let servers = values[BrokerSettings.quorumBootstrapServers]
         return servers.allSatisfy { server in listeners.contains { $0.isReached(at: server) } } ? [] : servers
@@ -120,7 +121,7 @@ private struct ListenerPlanReader {
         }
     }
 
-    /// Two listeners may share a port only on different addresses that are both named.
+    /// Checks that listeners share a port only if their hosts differ and neither is a wildcard.
     private mutating func checkPorts(_ addresses: [ListenerAddress]) {
         for (place, one) in addresses.enumerated() where one.address.port != 0 {
             for other in addresses[(place + 1)...] where other.address.port == one.address.port {
@@ -136,7 +137,7 @@ private struct ListenerPlanReader {
 
     private mutating func spoken(on name: String, _ controllers: Set<String>) -> SecurityProtocol {
         let map = values[BrokerSettings.securityProtocolMap]
-        // A map that somebody sets still leaves the protocols' own names with their protocols.
+        // A listener named after a protocol uses that protocol even if a custom map has no entry for it.
         let found =
             map.first { $0.name == name }?.securityProtocol ?? SecurityProtocol(rawValue: name)
             ?? (controllers.contains(name) ? .plaintext : nil)
@@ -150,7 +151,7 @@ private struct ListenerPlanReader {
         return found
     }
 
-    /// Controllers listen where the first of `controller.listener.names` says, else at the first listener.
+    /// The security protocol of the first of `controller.listener.names`, or else of the first listener.
     private mutating func controllerSecurity(
         _ listeners: [Listener], _ controllers: Set<String>
     ) -> SecurityProtocol {

@@ -1,42 +1,41 @@
-/// What clients may do.
+/// Settings for authorization and the audit log.
 extension BrokerSettings {
     public static let authorizer = BrokerSetting<AuthorizerChoice>(
         "authorizer.class.name", default: .off,
-        meaning: "checks the permissions of clients; without it every client may do everything")
+        meaning: "the authorizer that checks requests against access control lists; if empty,"
+            + " every client may do everything")
     public static let superUsers = BrokerSetting<String>(
         "super.users", default: "",
-        meaning: "principals that may do everything, such as `User:admin;User:broker`; the brokers' own must"
-            + " be one of them")
+        meaning: "principals that may do everything, separated by semicolons, such as"
+            + " `User:admin;User:broker`; must include the principal of the brokers")
     public static let allowsEveryoneWithoutEntries = BrokerSetting<LenientFlag>(
         "allow.everyone.if.no.acl.found", default: LenientFlag(false),
-        meaning: "whether every client may do everything with a resource that has no access control entry")
+        meaning: "whether a resource without any access control entry is open to all clients")
 
     public static let auditTopic = BrokerSetting<String?>(
         "dmq.audit.topic", default: nil,
-        meaning:
-            "a topic for the audit log, which is created if it is missing; brokers write it with the login"
-            + " that they have for each other")
+        meaning: "the topic to which brokers also write the audit log, with their inter-broker"
+            + " login; created if it is missing")
 
     static let access = SettingFamily(
         title: "Authorization",
-        introduction: "[Authorization](authorization.md) explains how to use them. They are needed on every"
-            + " node.",
+        introduction: "Set these on every node. See [Authorization](authorization.md).",
         settings: [
             authorizer.descriptor, superUsers.descriptor, allowsEveryoneWithoutEntries.descriptor,
             auditTopic.descriptor,
         ])
 }
 
-/// What checks the permissions of clients (`authorizer.class.name`).
+/// The authorizer that checks the permissions of clients (`authorizer.class.name`).
 public enum AuthorizerChoice: String, SettingChoice {
     case off = ""
-    /// Access control entries in the metadata log.
+    /// Checks the access control entries that are stored in the metadata log.
     case standard = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
     public static func form(in unit: SettingUnit) -> String { standard.rawValue + ", or empty" }
 }
 
-/// A flag that is false for every text but `true`, as Kafka reads settings of its authorizer.
+/// A boolean for which any text other than `true` means false, as Kafka parses its authorizer's settings.
 public struct LenientFlag: SettingValue {
     public let isSet: Bool
 
@@ -53,7 +52,7 @@ extension SettingValues {
     /// The principals in `super.users`.
     public var superUserNames: [String] { Self.superUserNames(in: self[BrokerSettings.superUsers]) }
 
-    /// Kafka separates them by semicolons, since their names may have commas.
+    /// Splits a value of `super.users`. The separator is a semicolon, because principals may contain commas.
     public static func superUserNames(in text: String) -> [String] {
         text.split(separator: ";").map { trimmed(String($0)) }.filter { !$0.isEmpty }
     }

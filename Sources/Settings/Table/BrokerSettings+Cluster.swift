@@ -1,125 +1,139 @@
-/// Nodes together: the controller quorum, replication, quotas.
+/// Settings for the controller quorum, the metadata log and replication.
 extension BrokerSettings {
     public static let quorumVoters = BrokerSetting<[QuorumVoter]>(
         "controller.quorum.voters", default: [], .different,
-        meaning:
-            "the voters of the controller quorum, each `ID@HOST:PORT`; none: a node with the controller's"
-            + " role is a"
-            + " quorum of its own")
+        meaning: "the voters of the controller quorum, each as `ID@HOST:PORT`; without voters and"
+            + " bootstrap servers, a controller node is the only voter")
     public static let quorumBootstrapServers = BrokerSetting<[HostAndPort]>(
         "controller.quorum.bootstrap.servers", default: [], .different,
-        meaning: "where to ask for the controller quorum when `controller.quorum.voters` does not name it")
+        meaning: "addresses of controllers through which the node finds the quorum if"
+            + " `controller.quorum.voters` is empty")
     public static let quorumElectionMilliseconds = BrokerSetting<Int>(
         "controller.quorum.election.timeout.ms", default: 250, .atLeast(1), .milliseconds,
-        meaning: "a candidate that is not elected within this time tries again")
+        meaning: "milliseconds that a candidate waits for votes before it tries again; each wait"
+            + " is random, from this value to twice as long")
     public static let quorumElectionBackoffMilliseconds = BrokerSetting<Int>(
         "controller.quorum.election.backoff.max.ms", default: 100, .atLeast(1), .milliseconds,
-        meaning: "the longest time between two tries")
+        meaning:
+            "the longest random pause, in milliseconds, before a rejected candidate starts another election")
     public static let quorumFetchMilliseconds = BrokerSetting<Int>(
         "controller.quorum.fetch.timeout.ms", default: 500, .atLeast(1), .milliseconds,
-        meaning: "a voter that has not heard of the leader for so long calls an election")
+        meaning: "milliseconds without a fetch response from the quorum leader after which a voter"
+            + " starts an election")
     public static let quorumRequestMilliseconds = BrokerSetting<Int>(
         "controller.quorum.request.timeout.ms", default: 500, .atLeast(1), .milliseconds,
-        meaning: "how long a request within the quorum is waited for")
+        meaning: "milliseconds that a node waits for the response to a Raft request")
     public static let quorumRetryMilliseconds = BrokerSetting<Int>(
         "controller.quorum.retry.backoff.ms", default: 20, .atLeast(0), .milliseconds,
-        meaning: "how long to wait after a request within the quorum failed")
+        meaning: "milliseconds that a node waits before it retries a failed Raft request")
     public static let quorumLingerMilliseconds = BrokerSetting<Int>(
         "controller.quorum.append.linger.ms", default: 25, .atLeast(0), .milliseconds,
-        meaning: "how long the leader of the quorum gathers records before it syncs them")
+        meaning: "milliseconds for which the quorum leader collects records before it syncs them")
     public static let isolationFile = BrokerSetting<String?>(
         "dmq.isolation.file", default: nil,
-        meaning: "a file with IDs of nodes that this one neither hears nor speaks to, to try out partitions")
+        meaning: "for testing network partitions: a file with the IDs of nodes from which this"
+            + " node cuts itself off; read ten times a second")
     public static let heartbeatMilliseconds = BrokerSetting<Int>(
         "broker.heartbeat.interval.ms", default: 2000, .atLeast(1), .milliseconds,
-        meaning: "how often a broker tells the controller that it is there")
+        meaning: "milliseconds between a broker's heartbeats to the controller")
     public static let sessionMilliseconds = BrokerSetting<Int>(
         "broker.session.timeout.ms", default: 9000, .atLeast(1), .milliseconds,
-        meaning: "a broker that is silent for so long is taken for gone")
+        meaning: "the controller fences a broker that sends no heartbeat for this many milliseconds")
     public static let registrationMilliseconds = BrokerSetting<Int>(
         "initial.broker.registration.timeout.ms", default: 60_000, .atLeast(1), .milliseconds,
-        meaning: "a broker that cannot register for so long stops")
+        meaning:
+            "a starting broker stops if it cannot register with the controller within this many milliseconds")
     public static let controlledShutdown = BrokerSetting<Bool>(
         "controlled.shutdown.enable", default: true,
-        meaning: "a broker hands its leaderships over before it stops")
+        meaning:
+            "whether a broker has the leadership of its partitions moved to other brokers before it stops")
     public static let initialFeatures = BrokerSetting<InitialFeaturesChoice>(
         "dmq.new.cluster.features", default: .kafka40,
-        meaning: "the feature levels of a new cluster; with `kafka-3.9` it can go back to that release, but"
-            + " has no eligible leader replicas")
+        meaning: "the feature levels with which a new cluster starts; `kafka-3.9` allows a move to"
+            + " that Kafka release, but leaves out eligible leader replicas")
     public static let snapshotBytes = BrokerSetting<Int64>(
         "metadata.log.max.record.bytes.between.snapshots", default: 20 << 20, .atLeast(1), .bytes,
-        meaning: "a snapshot of the metadata is made after so many bytes of records")
+        meaning: "a node writes a metadata snapshot after this many bytes of new metadata records")
     public static let snapshotMilliseconds = BrokerSetting<Int64>(
         "metadata.log.max.snapshot.interval.ms", default: 3_600_000, .atLeast(0), .milliseconds,
-        meaning: "and at the latest after this time, if there are new records; 0: only by bytes")
+        meaning: "a node writes a metadata snapshot at the latest after this many milliseconds, if"
+            + " there are new records; 0: no time limit")
     public static let metadataSegmentBytes = BrokerSetting<Int>(
         "metadata.log.segment.bytes", default: 16 << 20, .atLeast(1 << 20), .bytes,
-        meaning: "a segment of the metadata log is rolled before it would pass this")
+        meaning: "the maximum size in bytes of a segment of the metadata log")
     public static let metadataSegmentMilliseconds = BrokerSetting<Int64>(
         "metadata.log.segment.ms", default: 604_800_000, .atLeast(1), .milliseconds,
-        meaning: "a segment of the metadata log is rolled when its first record is this old")
+        meaning: "the metadata log starts a new segment when the first record of the active one is"
+            + " this many milliseconds old")
     public static let metadataRetentionBytes = BrokerSetting<Int64>(
         "metadata.max.retention.bytes", default: 100 << 20, .atLeast(-1), .bytes,
-        meaning:
-            "the metadata log and its snapshots may hold this much before the oldest snapshots go, and what"
-            + " they stand for; two always stay; -1: without limit")
+        meaning: "when the metadata log and its snapshots exceed this many bytes, the oldest snapshots"
+            + " and the records they cover are deleted; two snapshots are always kept; -1: no limit")
     public static let metadataRetentionMilliseconds = BrokerSetting<Int64>(
         "metadata.max.retention.ms", default: 604_800_000, .atLeast(-1), .milliseconds,
-        meaning: "snapshots go that are older, but for the last two; -1: without limit")
+        meaning: "metadata snapshots older than this many milliseconds are deleted, except for the"
+            + " newest two; -1: no limit")
     public static let metadataIdleMilliseconds = BrokerSetting<Int>(
         "metadata.max.idle.interval.ms", default: 500, .atLeast(0), .milliseconds,
-        meaning: "how often the leader of a quorum of several writes a record that says nothing; 0: never")
+        meaning: "milliseconds between the no-op records that the leader of an idle quorum with"
+            + " several voters writes; 0: none")
     public static let replicaLagMilliseconds = BrokerSetting<Int64>(
         "replica.lag.time.max.ms", default: 10_000, .atLeast(1), .milliseconds,
-        meaning: "a follower that has not reached the log's end for so long is not in sync any more")
+        meaning: "a follower that has not caught up with the leader's log end for this many"
+            + " milliseconds is removed from the in-sync replicas")
     public static let replicaComparisonMilliseconds = BrokerSetting<Int64>(
         "dmq.replica.comparison.timeout.ms", default: 30_000, .atLeast(0), .milliseconds,
-        meaning: "how long a crashed replica waits for another eligible leader to compare logs with, before"
-            + " it leads anyway")
+        meaning: "milliseconds that a replica waits after a crash to compare its log with that of"
+            + " another eligible leader replica; then it may lead without the comparison")
     public static let replicaFetchWaitMilliseconds = BrokerSetting<Int>(
         "replica.fetch.wait.max.ms", default: 500, .atLeast(1), .milliseconds,
-        meaning: "how long a follower's fetch waits at the leader for new records; longer if there were none"
-            + " since the last one")
+        meaning: "milliseconds that a follower's fetch waits at the leader for new records; up to"
+            + " 20 times as long while its partitions are idle")
     public static let replicaFetchMinimumBytes = BrokerSetting<Int>(
         "replica.fetch.min.bytes", default: 1, .atLeast(1), .bytes,
-        meaning: "a follower's fetch is answered at once from so many bytes on")
+        meaning: "the leader answers a follower's fetch without further waiting once this many"
+            + " bytes are available")
     public static let replicaFetchMaximumBytes = BrokerSetting<Int>(
         "replica.fetch.max.bytes", default: 2 << 20, .atLeast(1), .bytes,
-        meaning: "how much of one partition a follower fetches at once; a larger batch comes whole")
+        meaning: "the maximum bytes per partition in a follower's fetch; a single larger batch is"
+            + " still fetched whole")
     public static let replicaFetchResponseBytes = BrokerSetting<Int>(
         "replica.fetch.response.max.bytes", default: 10 << 20, .atLeast(1), .bytes,
-        meaning: "how much of all partitions together a follower fetches at once")
+        meaning: "the maximum bytes of all partitions together in a follower's fetch")
     public static let replicaFetchBackoffMilliseconds = BrokerSetting<Int>(
         "replica.fetch.backoff.ms", default: 1000, .atLeast(0), .milliseconds,
-        meaning: "how long a follower waits after a partition's fetch failed")
+        meaning: "milliseconds that a follower waits before it fetches a partition again after an error")
     public static let replicaSocketMilliseconds = BrokerSetting<Int>(
         "replica.socket.timeout.ms", default: 30_000, .atLeast(1), .milliseconds,
-        meaning: "how long a follower waits for an answer")
+        meaning: "milliseconds that a follower waits for the leader's response, in addition to"
+            + " `replica.fetch.wait.max.ms`")
     public static let replicaFetchers = BrokerSetting<Int>(
         "num.replica.fetchers", default: 1, .integers(1...1024),
-        meaning: "connections over which a follower fetches from one leader")
+        meaning: "the number of connections over which a follower fetches from one leader")
     public static let replicaSelector = BrokerSetting<String?>(
         "replica.selector.class", default: nil,
-        meaning:
-            "`org.apache.kafka.common.replica.RackAwareReplicaSelector`: consumers read from an in-sync"
-            + " replica in their `client.rack`; anything else: from the leader")
+        meaning: "the replica from which consumers read: with"
+            + " `org.apache.kafka.common.replica.RackAwareReplicaSelector` an in-sync replica in"
+            + " their `client.rack`, otherwise the leader")
     public static let highWatermarkCheckpointMilliseconds = BrokerSetting<Int64>(
         "replica.high.watermark.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
-        meaning: "how often the high watermarks are written down")
+        meaning: "milliseconds between checkpoints of the high watermarks; the shortest of the"
+            + " three checkpoint intervals applies to all checkpoint files")
     public static let autoLeaderRebalance = BrokerSetting<Bool>(
         "auto.leader.rebalance.enable", default: true,
-        meaning: "the controller gives leaderships back to the preferred replicas")
+        meaning: "whether the controller periodically moves leadership back to the preferred replicas")
     public static let leaderImbalanceSeconds = BrokerSetting<Int64>(
         "leader.imbalance.check.interval.seconds", default: 300, .atLeast(1), .seconds,
-        meaning: "how often it looks for that")
+        meaning: "seconds between the controller's checks for partitions that their preferred"
+            + " replica does not lead")
     public static let leaderImbalancePercentage = BrokerSetting<Int>(
         "leader.imbalance.per.broker.percentage", default: 10, .integers(0...100), .percent,
-        meaning: "from which share of leaderships in the wrong place on")
+        meaning: "a broker gets leadership back when other brokers lead more than this percentage"
+            + " of the partitions for which it is the preferred replica")
 
     static let cluster = SettingFamily(
-        title: "Nodes together",
-        introduction:
-            "The controller quorum with its metadata log, and replication. A node alone needs none of them.",
+        title: "Controller quorum and replication",
+        introduction: "A single node needs none of these settings.",
         settings: [
             quorumVoters.descriptor, quorumBootstrapServers.descriptor,
             quorumElectionMilliseconds.descriptor, quorumElectionBackoffMilliseconds.descriptor,

@@ -1,28 +1,33 @@
-/// Topics, logs on disk, and compaction.
+/// Settings for topics, logs on disk and compaction.
 extension BrokerSettings {
     public static let partitionCount = BrokerSetting<Int>(
-        "num.partitions", default: 1, .atLeast(1), meaning: "partitions of a topic whose creator does not say"
-    )
+        "num.partitions", default: 1, .atLeast(1),
+        meaning: "the number of partitions of a topic that is created without one")
     public static let replicationFactor = BrokerSetting<Int>(
         "default.replication.factor", default: -1, .integers(1...Int64(Int16.max), or: -1),
-        meaning: "replicas of a topic whose creator does not say; -1: three, or as many as there are brokers")
+        meaning: "the replication factor of a topic that is created without one;"
+            + " -1: one replica per broker, up to three, growing as brokers join")
     public static let autoCreateTopics = BrokerSetting<Bool>(
         "auto.create.topics.enable", default: true,
-        meaning: "a topic is created when a client first asks for it")
+        meaning:
+            "whether a missing topic is created when a client requests its metadata and allows the creation")
     public static let deleteTopics = BrokerSetting<Bool>(
-        "delete.topic.enable", default: true, meaning: "topics may be deleted")
+        "delete.topic.enable", default: true,
+        meaning: "whether topics can be deleted")
     public static let fetchMaximumBytes = BrokerSetting<Int>(
         "fetch.max.bytes", default: 55 << 20, .atLeast(1024), .bytes,
-        meaning: "the most records that one fetch answers with, whatever the client asks for")
+        meaning: "the maximum bytes of records in one fetch response, even if the client requests more")
     public static let fetchSessionSlots = BrokerSetting<Int>(
         "max.incremental.fetch.session.cache.slots", default: 1000, .atLeast(0),
-        meaning: "how many fetch sessions are remembered; others send all their partitions each time")
+        meaning: "the maximum number of fetch sessions on a broker; a client without a session"
+            + " lists all its partitions in every fetch")
     public static let maximumPartitionsPerRequest = BrokerSetting<Int>(
         "max.request.partition.size.limit", default: 2000, .atLeast(1),
-        meaning: "how many partitions one answer to DescribeTopicPartitions has at most")
+        meaning: "the maximum number of partitions in one DescribeTopicPartitions response")
     public static let producerIDExpirationMilliseconds = BrokerSetting<Int>(
         "producer.id.expiration.ms", default: 86_400_000, .atLeast(1), .milliseconds, .clusterWide,
-        meaning: "an idempotent producer that is silent for so long is forgotten")
+        meaning: "a partition drops the state of an idempotent producer that has not written to it"
+            + " for this many milliseconds")
 
     static let topics = SettingFamily(
         title: "Topics and their clients", introduction: "",
@@ -34,39 +39,37 @@ extension BrokerSettings {
 
     public static let retentionCheckMilliseconds = BrokerSetting<Int64>(
         "log.retention.check.interval.ms", default: 300_000, .atLeast(1), .milliseconds,
-        meaning: "how often the logs are looked through for segments to delete")
+        meaning: "milliseconds between checks for segments that retention can delete")
     public static let recoveryPointCheckpointMilliseconds = BrokerSetting<Int>(
         "log.flush.offset.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
-        meaning:
-            "how often the recovery points are written down; what lies below them is not read after a crash")
+        meaning: "milliseconds between checkpoints of the recovery points; after a crash, logs are"
+            + " only checked from these offsets on")
     public static let startOffsetCheckpointMilliseconds = BrokerSetting<Int>(
         "log.flush.start.offset.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
-        meaning: "how often the log start offsets are written down")
+        meaning: "milliseconds between checkpoints of the log start offsets")
     public static let recoveryThreads = BrokerSetting<Int>(
         "num.recovery.threads.per.data.dir", default: 2, .atLeast(1),
-        meaning: "how many logs of a directory are recovered at once")
+        meaning: "the number of logs per log directory that are recovered in parallel at startup")
     public static let directoryFailureMilliseconds = BrokerSetting<Int64>(
         "log.dir.failure.timeout.ms", default: 30_000, .atLeast(1), .milliseconds,
-        meaning: "a broker that cannot tell the controller of a failed directory for so long stops")
+        meaning: "a broker stops if it cannot report a failed log directory to the controller"
+            + " within this many milliseconds")
     public static let cordonedDirectories = BrokerSetting<[String]>(
         "cordoned.log.dirs", default: [], .any, .none, .clusterWide,
         meaning:
-            "directories of `log.dirs` that take no new replicas, with commas between them; *: all of them")
+            "the directories of `log.dirs` that get no new replicas, separated by commas; `*`: all of them")
     public static let diskReserveBytes = BrokerSetting<Int64>(
         "dmq.disk.reserve.bytes", default: 128 << 20, .atLeast(0), .bytes,
-        meaning:
-            "appends are refused while a directory's volume has less room than this; the cluster's metadata"
-            + " may use it")
+        meaning: "appends to a log directory are rejected while its volume has fewer free bytes"
+            + " than this; the metadata log may use the reserve")
     public static let syncDelayMilliseconds = BrokerSetting<Int>(
         "dmq.sync.delay.ms", default: 5, .integers(0...100), .milliseconds,
-        meaning:
-            "how long a sync may wait for more of a fast stream of large batches, which saves CPU time; 0:"
-            + " not at all")
+        meaning: "milliseconds for which a sync may be delayed to cover more of a fast stream of"
+            + " large batches, which saves CPU time; 0: no delay")
     public static let segmentRecycleBytes = BrokerSetting<Int64>(
         "dmq.segment.recycle.bytes", default: 0, .atLeast(0), .bytes,
-        meaning:
-            "how much deleted segments' files may hold, per directory, to be overwritten with zeros and used"
-            + " again for new segments, whose appends they make faster; 0: they are removed")
+        meaning: "bytes of deleted segment files that each log directory keeps, zeroes and reuses"
+            + " for new segments, which makes appends faster; 0: no reuse")
 
     static let logs = SettingFamily(
         title: "Logs on disk", introduction: "For all log directories of a node.",
@@ -78,33 +81,31 @@ extension BrokerSettings {
         ])
 
     public static let cleanerEnabled = BrokerSetting<Bool>(
-        "log.cleaner.enable", default: true, meaning: "false: nothing is compacted, and compacted topics grow"
-    )
+        "log.cleaner.enable", default: true,
+        meaning: "whether compaction runs; if false, compacted topics keep growing")
     public static let cleanerThreads = BrokerSetting<Int>(
         "log.cleaner.threads", default: 1, .integers(1...64), .none, .clusterWide,
-        meaning: "how many rounds of compaction are run at once")
+        meaning: "the number of threads for compaction, each of which compacts one log at a time")
     public static let cleanerDedupeBytes = BrokerSetting<Int64>(
         "log.cleaner.dedupe.buffer.size", default: 128 << 20, .atLeast(1 << 20), .bytes, .clusterWide,
-        meaning:
-            "the most memory that a round's map of keys takes, 24 bytes a key; when it is full the round"
-            + " ends and"
-            + " the next goes on")
+        meaning: "the maximum bytes for the key map of one compaction round, at 24 bytes per key;"
+            + " keys that do not fit are left to the next round")
     public static let cleanerLoadFactor = BrokerSetting<Double>(
         "log.cleaner.io.buffer.load.factor", default: 0.9, .numbers(0.1...1), .share, .clusterWide,
-        meaning: "how full the map may get")
+        meaning: "the fraction of the key map's slots that a compaction round may fill")
     public static let cleanerBufferBytes = BrokerSetting<Int>(
         "log.cleaner.io.buffer.size", default: 512 << 10, .atLeast(4096), .bytes, .clusterWide,
-        meaning: "how much is read or written at once")
+        meaning: "the bytes that compaction reads or writes at a time")
     public static let cleanerBytesPerSecond = BrokerSetting<Double>(
         "log.cleaner.io.max.bytes.per.second", default: .greatestFiniteMagnitude,
         .numbers(1...Double.greatestFiniteMagnitude), .bytesPerSecond, .clusterWide,
-        meaning: "read and written by all rounds together")
+        meaning: "the maximum bytes per second that all compaction threads together read and write")
     public static let cleanerBackoffMilliseconds = BrokerSetting<Int64>(
         "log.cleaner.backoff.ms", default: 15_000, .atLeast(0), .milliseconds, .clusterWide,
-        meaning: "how long to wait when no log was worth compacting")
+        meaning: "milliseconds that compaction pauses after it finds no log to compact")
 
     static let compaction = SettingFamily(
-        title: "Compaction", introduction: "All logs of a node together.",
+        title: "Compaction", introduction: "Shared by all compacted logs of a node.",
         settings: [
             cleanerEnabled.descriptor, cleanerThreads.descriptor, cleanerDedupeBytes.descriptor,
             cleanerLoadFactor.descriptor, cleanerBufferBytes.descriptor, cleanerBytesPerSecond.descriptor,

@@ -1,50 +1,51 @@
-/// The node itself: who it is, where its data lie, how it uses the machine.
+/// Settings for the node's identity, directories, threads, memory and logging.
 extension BrokerSettings {
     public static let processRoles = BrokerSetting<[NodeRole]>(
         "process.roles", default: [.broker, .controller], .different,
-        meaning: "what the node does: broker, controller, or both")
+        meaning: "the roles of the node: broker, controller, or both")
     public static let nodeID = BrokerSetting<Int>(
         "node.id", default: 1, .atLeast(0), before: ["broker.id"],
-        meaning: "the number of the node in its cluster; it owns its log directories and never changes")
+        meaning: "the ID of the node, unique in its cluster; it is stored in the log directories"
+            + " and cannot change")
     public static let brokerID = BrokerSetting<Int?>(
         "broker.id", default: nil, .atLeast(0), meaning: "the older name of `node.id`")
     public static let rack = BrokerSetting<String?>(
-        "broker.rack", default: nil, meaning: "where the node stands; replicas are spread over racks")
+        "broker.rack", default: nil,
+        meaning:
+            "the rack or zone of the broker; the replicas of a partition are spread over different racks")
     public static let logDirectories = BrokerSetting<[String]?>(
         "log.dirs", default: nil, .different, before: ["log.dir"],
-        meaning: "directories for the logs, one a disk, with commas between them")
+        meaning: "the directories for partition logs, separated by commas, usually one per disk")
     public static let logDirectory = BrokerSetting<[String]>(
         "log.dir", default: ["dmq-data"], .different,
-        meaning: "the same, where `log.dirs` is not set; relative to where the node is started")
+        meaning: "the directories for partition logs if `log.dirs` is not set; relative paths"
+            + " start at the node's working directory")
     public static let metadataLogDirectory = BrokerSetting<String?>(
         "metadata.log.dir", default: nil,
-        meaning: "where the log of the cluster's metadata lies; without it in the first of `log.dirs`")
+        meaning: "the directory for the metadata log; if not set, the first log directory")
     public static let lanes = BrokerSetting<Int>(
         "dmq.lanes", default: 0, .integers(0...1024),
-        meaning: "threads that each serve connections and partitions; 0: one per core")
+        meaning: "the number of lanes, the event-loop threads that serve connections and"
+            + " partitions; 0: one per core")
     public static let backEnd = BrokerSetting<BackEndChoice>(
         "dmq.io.back.end", default: .automatic,
-        meaning:
-            "how the kernel is asked for input and output: auto takes io_uring, and epoll where the kernel"
-            + " refuses it")
+        meaning: "the kernel interface for network and disk I/O; `auto` uses io_uring, or epoll if"
+            + " io_uring is unavailable")
     public static let requestMemoryBytes = BrokerSetting<Int64>(
         "dmq.request.memory.bytes", default: 256 << 20, .atLeast(1 << 20), .bytes,
-        meaning:
-            "the most memory that all requests together may take while they arrive and are served; then"
-            + " nothing"
-            + " more is read")
+        meaning: "the maximum bytes of memory for all requests that are being received or"
+            + " processed; at the limit, the node stops reading requests")
     public static let logFormat = BrokerSetting<LogFormatChoice>(
-        "dmq.log.format", default: .text, meaning: "how the node writes its own log lines: key=value, or JSON"
-    )
+        "dmq.log.format", default: .text,
+        meaning: "the format of the node's log messages: text with key=value fields, or JSON")
     public static let logLevel = BrokerSetting<LogLevelChoice>(
         "dmq.log.level", default: .info, .any, .none, .clusterWide,
-        meaning: "from which level on the node writes log lines")
+        meaning: "the lowest level of log messages that the node writes")
 
     static let node = SettingFamily(
         title: "The node",
         introduction:
-            "Without any setting a node is a cluster of its own, with its data below the directory it is"
-            + " started in.",
+            "Without any settings, a node is a one-node cluster with its data below the working directory.",
         settings: [
             processRoles.descriptor, nodeID.descriptor, brokerID.descriptor, rack.descriptor,
             logDirectories.descriptor, logDirectory.descriptor, metadataLogDirectory.descriptor,

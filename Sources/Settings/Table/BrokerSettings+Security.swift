@@ -2,36 +2,37 @@
 extension BrokerSettings {
     public static let saslMechanisms = BrokerSetting<[String]>(
         "sasl.enabled.mechanisms", default: ["SCRAM-SHA-256", "SCRAM-SHA-512"],
-        meaning: "how clients may authenticate on SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512,"
-            + " OAUTHBEARER")
+        meaning: "the mechanisms that SASL listeners offer, out of PLAIN, SCRAM-SHA-256,"
+            + " SCRAM-SHA-512 and OAUTHBEARER")
     public static let saslReceiveMaximumBytes = BrokerSetting<Int>(
         "sasl.server.max.receive.size", default: 512 << 10, .atLeast(1024), .bytes,
-        meaning: "a larger request closes its connection, as long as that has not authenticated")
+        meaning: "the maximum size in bytes of a request before its connection has authenticated;"
+            + " a larger one closes the connection")
     public static let reauthenticationMilliseconds = BrokerSetting<Int64>(
         "connections.max.reauth.ms", default: 0, .atLeast(0), .milliseconds,
-        meaning: "after so long a client has to authenticate again, or its connection is closed; 0: never")
+        meaning: "milliseconds after which a SASL client must authenticate again, or its"
+            + " connection is closed; 0: never")
     public static let failedAuthenticationMilliseconds = BrokerSetting<Int>(
         "connection.failed.authentication.delay.ms", default: 100, .atLeast(0), .milliseconds,
-        meaning: "how long a client waits for the answer when its credentials are wrong")
+        meaning: "milliseconds by which the response to a failed authentication is delayed")
     public static let interBrokerSecurity = BrokerSetting<SecurityProtocol?>(
         "security.inter.broker.protocol", default: nil,
-        meaning:
-            "brokers speak with each other over the first listener with this protocol; see"
-            + " `inter.broker.listener.name`")
+        meaning: "brokers connect to each other on the first advertised listener with this"
+            + " protocol, unless `inter.broker.listener.name` is set")
     public static let interBrokerMechanism = BrokerSetting<String>(
         "sasl.mechanism.inter.broker.protocol", default: "SCRAM-SHA-256",
-        meaning: "how this node authenticates at other brokers")
+        meaning: "the SASL mechanism with which this node authenticates to other brokers")
     public static let controllerMechanism = BrokerSetting<String>(
         "sasl.mechanism.controller.protocol", default: "SCRAM-SHA-256",
-        meaning: "how this node authenticates at controllers")
+        meaning: "the SASL mechanism with which this node authenticates to controllers")
 
     static let security = SettingFamily(
         title: "Authentication",
         introduction: """
-            For listeners with the protocol SASL_PLAINTEXT; see [Security](security.md). The first three can
-            be set for one listener: `listener.name.NAME.` comes before the key, with the listener's name in
-            small letters. `listener.name.NAME.MECHANISM.sasl.jaas.config` has the users of PLAIN, and the
-            user with which this node authenticates at other nodes.
+            For SASL_PLAINTEXT and SASL_SSL listeners; see [Security](security.md). To set one of the first
+            three for a single listener, prefix the key with `listener.name.NAME.`, with the name in lower
+            case. `listener.name.NAME.MECHANISM.sasl.jaas.config` lists the users of PLAIN, and the user as
+            which this node authenticates to other nodes.
             """,
         settings: [
             saslMechanisms.descriptor, saslReceiveMaximumBytes.descriptor,

@@ -2,51 +2,62 @@
 extension BrokerSettings {
     public static let keystoreType = BrokerSetting<String>(
         "ssl.keystore.type", default: "JKS",
-        meaning: "PEM or PKCS12; with JKS, Kafka's default, the content of the file decides which of both")
+        meaning: "the format of the keystore, PEM or PKCS12; with JKS, Kafka's default, dmq"
+            + " detects which of these two the file has")
     public static let keystoreLocation = BrokerSetting<String?>(
         "ssl.keystore.location", default: nil,
-        meaning: "the file with the node's certificate, those of its CAs, and the private key")
+        meaning: "the path of the keystore, a file with the node's certificate, its CA"
+            + " certificates and its private key")
     public static let keystorePassword = BrokerSetting<SettingSecret?>(
         "ssl.keystore.password", default: nil, meaning: "the password of a PKCS12 keystore")
     public static let keystoreKey = BrokerSetting<SettingSecret?>(
-        "ssl.keystore.key", default: nil, meaning: "the private key itself, as PEM, instead of a file")
+        "ssl.keystore.key", default: nil,
+        meaning: "the node's private key as PEM text, instead of a keystore file")
     public static let keystoreChain = BrokerSetting<SettingSecret?>(
         "ssl.keystore.certificate.chain", default: nil,
-        meaning: "the certificates that belong to `ssl.keystore.key`, as PEM, the node's first")
+        meaning:
+            "the certificate chain for `ssl.keystore.key` as PEM text, beginning with the node's certificate")
     public static let keyPassword = BrokerSetting<SettingSecret?>(
         "ssl.key.password", default: nil, meaning: "the password of an encrypted private key")
     public static let truststoreType = BrokerSetting<String>(
-        "ssl.truststore.type", default: "JKS", meaning: "as `ssl.keystore.type`")
+        "ssl.truststore.type", default: "JKS",
+        meaning: "the format of the truststore, with the same values as `ssl.keystore.type`")
     public static let truststoreLocation = BrokerSetting<String?>(
         "ssl.truststore.location", default: nil,
-        meaning: "the file with the CAs whose certificates are accepted; those of the system if none is set")
+        meaning: "the path of the truststore, a file with the certificates of trusted CAs; without"
+            + " a truststore, the system's CAs are trusted")
     public static let truststorePassword = BrokerSetting<SettingSecret?>(
         "ssl.truststore.password", default: nil, meaning: "the password of a PKCS12 truststore")
     public static let truststoreCertificates = BrokerSetting<SettingSecret?>(
         "ssl.truststore.certificates", default: nil,
-        meaning: "the certificates of the CAs themselves, as PEM, instead of a file")
+        meaning: "the certificates of trusted CAs as PEM text, instead of a truststore file")
     public static let clientCertificates = BrokerSetting<ClientCertificateChoice>(
         "ssl.client.auth", default: .none,
-        meaning: "whether clients need a certificate; for SASL_SSL only the listener's own setting counts")
+        meaning: "whether clients must present a certificate; a SASL_SSL listener only uses a"
+            + " value that is set for that listener")
     public static let tlsVersions = BrokerSetting<[String]>(
-        "ssl.enabled.protocols", default: ["TLSv1.2", "TLSv1.3"], meaning: "the versions that are served")
+        "ssl.enabled.protocols", default: ["TLSv1.2", "TLSv1.3"],
+        meaning: "the TLS versions that the node accepts")
     public static let newestTLSVersion = BrokerSetting<String>(
-        "ssl.protocol", default: "TLSv1.3", meaning: "TLSv1.2 leaves out later versions")
+        "ssl.protocol", default: "TLSv1.3",
+        meaning: "the newest TLS version to use: TLSv1.2 turns off TLSv1.3")
     public static let cipherSuites = BrokerSetting<[String]>(
-        "ssl.cipher.suites", default: [], meaning: "the cipher suites that may be used; OpenSSL's if empty")
+        "ssl.cipher.suites", default: [],
+        meaning: "the allowed cipher suites; if empty, OpenSSL's defaults")
     public static let hostNameCheck = BrokerSetting<String>(
         "ssl.endpoint.identification.algorithm", default: "https",
-        meaning: "`https` has this node check the host names in the certificates of others; empty: no check")
+        meaning: "with `https`, the node verifies the host name in the certificate of a node that"
+            + " it connects to; empty: no verification")
     public static let principalRules = BrokerSetting<String>(
         "ssl.principal.mapping.rules", default: "DEFAULT",
-        meaning: "how the subject of a client's certificate becomes the name of its principal")
+        meaning: "rules that map the subject of a client certificate to a principal name")
 
     static let tls = SettingFamily(
         title: "TLS",
         introduction: """
-            For listeners with the protocols SSL and SASL_SSL, and for connections to other nodes over them;
-            see [Security](security.md). Each can be set for one listener: `listener.name.NAME.` comes before
-            the key, with the listener's name in small letters. Changed files are noticed while the node runs.
+            For SSL and SASL_SSL listeners, and for connections to such listeners of other nodes; see
+            [Security](security.md). To set a key for a single listener, prefix it with `listener.name.NAME.`,
+            with the name in lower case. The node reloads changed files while it runs.
             """,
         settings: tlsSettings)
 
@@ -59,7 +70,7 @@ extension BrokerSettings {
     ]
 }
 
-/// What a listener asks of clients (`ssl.client.auth`).
+/// Whether a TLS listener requests or requires client certificates (`ssl.client.auth`).
 public enum ClientCertificateChoice: String, SettingChoice {
     case none, requested, required
 }

@@ -1,41 +1,45 @@
-/// How tokens of an issuer are checked (OAUTHBEARER), and where this node has its own from.
+/// Settings for OAUTHBEARER: how the node validates tokens, and where it gets its own.
 extension BrokerSettings {
     public static let tokenKeys = BrokerSetting<String?>(
         "sasl.oauthbearer.jwks.endpoint.url", default: nil,
-        meaning: "the key set (JWKS) of the issuer, with which tokens are signed: `file:///PATH` or an"
-            + " http(s) URL")
+        meaning: "the location of the issuer's key set (JWKS), which verifies the signatures of"
+            + " tokens: `file:///PATH` or an http(s) URL")
     public static let tokenAudiences = BrokerSetting<[String]?>(
         "sasl.oauthbearer.expected.audience", default: nil,
-        meaning: "tokens must be for one of these (`aud`); without it, for none in particular")
+        meaning: "the accepted audiences: a token's `aud` claim must contain one of them; if not"
+            + " set, tokens must have no audience")
     public static let tokenIssuer = BrokerSetting<String?>(
         "sasl.oauthbearer.expected.issuer", default: nil,
-        meaning: "tokens must be from this issuer (`iss`); without it, from any with a key in the key set")
+        meaning: "the required `iss` claim of tokens; if not set, the claim is not checked")
     public static let tokenSkewSeconds = BrokerSetting<Int>(
         "sasl.oauthbearer.clock.skew.seconds", default: 30, .atLeast(0), .seconds,
-        meaning: "how far the issuer's clock may differ from this node's")
+        meaning: "seconds by which the issuer's clock may differ from the node's when the times in"
+            + " a token are checked")
     public static let tokenSubjectClaim = BrokerSetting<String>(
         "sasl.oauthbearer.sub.claim.name", default: "sub",
-        meaning: "the claim of tokens that has the name of the user")
+        meaning: "the token claim that contains the user name")
     public static let tokenScopeClaim = BrokerSetting<String>(
         "sasl.oauthbearer.scope.claim.name", default: "scope",
-        meaning: "the claim of tokens that has their scopes, which must be text or a list of texts")
+        meaning: "the token claim that contains the scopes, as a string or a list of strings")
     public static let tokenKeysRefreshMilliseconds = BrokerSetting<Int64>(
         "sasl.oauthbearer.jwks.endpoint.refresh.ms", default: 3_600_000, .atLeast(1), .milliseconds,
-        meaning: "after how long the key set is read again; before that when a token has an unknown key")
+        meaning: "milliseconds after which the key set is reloaded; a token with an unknown key"
+            + " causes an earlier reload")
     public static let tokenKeysPauseMilliseconds = BrokerSetting<Int64>(
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", default: 100, .atLeast(1), .milliseconds,
-        meaning: "the pause after reading the key set in vain; it doubles each time")
+        meaning: "milliseconds before the first retry when the key set cannot be loaded; the pause"
+            + " doubles with each failure")
     public static let tokenKeysLongestPauseMilliseconds = BrokerSetting<Int64>(
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", default: 10_000, .atLeast(1), .milliseconds,
-        meaning: "the longest such pause")
+        meaning: "the longest pause, in milliseconds, between attempts to load the key set")
     public static let tokenEndpoint = BrokerSetting<String?>(
         "sasl.oauthbearer.token.endpoint.url", default: nil,
-        meaning: "where this node has the tokens from with which it authenticates at other nodes: the"
-            + " issuer's token endpoint, or `file:///PATH` with a token")
+        meaning: "the source of the tokens with which this node authenticates to other nodes: the"
+            + " issuer's token endpoint, or `file:///PATH` for a file with a token")
     public static let tokenEndpointEscapes = BrokerSetting<Bool>(
         "sasl.oauthbearer.header.urlencode", default: false,
-        meaning: "whether the node's client ID and secret are escaped for the token endpoint, as RFC 6749"
-            + " says")
+        meaning: "whether the node URL-encodes its client ID and secret for the token endpoint, as"
+            + " RFC 6749 requires")
 
     static let tokens = SettingFamily(
         title: "Tokens",

@@ -1,5 +1,5 @@
-/// Settings that are checked and have no effect yet: they are for followers of partitions, and for records
-/// that keep an idle quorum awake. Setting one causes a warning. A test compares the list with the code.
+/// Settings that are validated but have no effect yet. Setting one causes a warning. A tidy test checks that
+/// the list has exactly the settings that no code reads.
 enum IdleSettings {
     static let reason = "nothing uses it yet"
 

@@ -1,8 +1,8 @@
-/// Settings of single listeners, `listener.name.NAME.KEY` and `listener.name.NAME.MECHANISM.KEY`, with names
-/// in small letters as Kafka expects them.
+/// Per-listener settings, `listener.name.NAME.KEY` and `listener.name.NAME.MECHANISM.KEY`. Listener and
+/// mechanism are in lower case, as Kafka expects them.
 enum ListenerSetting {
     static let prefix = "listener.name."
-    /// The users of a mechanism, and the node's own credentials.
+    /// The key of the JAAS entry, which lists a mechanism's users and the node's own credentials.
     static let loginConfiguration = "sasl.jaas.config"
 
     private static let ofListeners =
@@ -13,7 +13,8 @@ enum ListenerSetting {
     private static let ofMechanisms = [
         BrokerSettings.reauthenticationMilliseconds.descriptor,
         BrokerSetting<SettingSecret?>(
-            loginConfiguration, default: nil, meaning: "the users of a mechanism on a listener"
+            loginConfiguration, default: nil,
+            meaning: "the JAAS entry for a mechanism on a listener: its users and the node's own login"
         ).descriptor,
     ]
     private static let mechanisms = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"]
@@ -22,7 +23,7 @@ enum ListenerSetting {
         prefix + listener.lowercased() + "." + (mechanism.map { $0.lowercased() + "." } ?? "") + key
     }
 
-    /// Nil for other names.
+    /// The descriptor of a per-listener key; nil if `name` is not one.
     static func descriptor(_ name: String) -> SettingDescriptor? {
         guard name.hasPrefix(prefix), name.utf8.count <= SettingTable.maximumNameByteCount else { return nil }
         let rest = name.dropFirst(prefix.count)
@@ -41,7 +42,7 @@ enum ListenerSetting {
     }
 }
 
-/// A value that is never shown.
+/// A secret value, such as a password, which reports and messages never show.
 public struct SettingSecret: SettingValue {
     let text: String
 
@@ -56,7 +57,8 @@ public struct SettingSecret: SettingValue {
 }
 
 extension SettingValues {
-    /// The value for a listener: its own for a mechanism, its own, or that of all listeners.
+    /// Returns a setting's value for a listener. The key for listener and mechanism takes precedence, then
+    /// the key for the listener, then the general key.
     public func read<Value: SettingValue>(
         _ setting: BrokerSetting<Value>, listener: String, mechanism: String? = nil
     ) -> Value {
@@ -69,7 +71,7 @@ extension SettingValues {
         return self[setting]
     }
 
-    /// Whether passwords are in the file.
+    /// Whether the settings file contains passwords or other secrets.
     public var hasSecrets: Bool {
         texts(in: .file).keys.contains { SettingTable.descriptor($0, .broker)?.isSensitive ?? false }
     }
@@ -79,7 +81,7 @@ extension SettingValues {
         text(Self.loginConfigurationName(listener: listener, mechanism: mechanism))
     }
 
-    /// The name of that setting, for messages.
+    /// The full key of a listener's `sasl.jaas.config` for a mechanism, for messages.
     public static func loginConfigurationName(listener: String, mechanism: String) -> String {
         ListenerSetting.name(ListenerSetting.loginConfiguration, listener: listener, mechanism: mechanism)
     }

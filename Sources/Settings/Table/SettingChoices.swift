@@ -1,33 +1,33 @@
-/// What an acknowledged append survives (`dmq.ack.durability`).
+/// Whether an append is acknowledged once it is synced or once it is written (`dmq.ack.durability`).
 public enum DurabilityChoice: String, SettingChoice {
     case synced
     case pageCache = "page-cache"
 }
 
-/// How closely a client's records are looked at (`dmq.record.validation`).
+/// The batches from clients in which each record is validated (`dmq.record.validation`).
 public enum RecordValidationChoice: String, SettingChoice {
     case none, uncompressed, all
 }
 
-/// What happens to old records (`cleanup.policy`).
+/// How old records are removed (`cleanup.policy`).
 public enum CleanupChoice: String, SettingChoice, SettingListElement {
     case compact, delete
 }
 
-/// Whose time records carry (`message.timestamp.type`).
+/// Whether the producer or the broker sets record timestamps (`message.timestamp.type`).
 public enum TimestampChoice: String, SettingChoice {
     case createTime = "CreateTime"
     case logAppendTime = "LogAppendTime"
 }
 
-/// How batches are stored (`compression.type`).
+/// The codec with which batches are stored (`compression.type`).
 public enum CompressionChoice: String, SettingChoice {
     case uncompressed, zstd, lz4, snappy, gzip
-    /// As the producer sent them.
+    /// Keeps the codec that the producer used.
     case producer
 }
 
-/// What a node does in its cluster (`process.roles`).
+/// A role of a node in its cluster (`process.roles`).
 public enum NodeRole: String, SettingChoice, SettingListElement {
     case broker, controller
 }
@@ -38,9 +38,9 @@ public enum InitialFeaturesChoice: String, SettingChoice {
     case kafka39 = "kafka-3.9"
 }
 
-/// How the kernel is asked for input and output (`dmq.io.back.end`).
+/// The kernel interface for network and disk I/O (`dmq.io.back.end`).
 public enum BackEndChoice: String, SettingChoice {
-    /// io_uring where the kernel lets it, epoll where not.
+    /// io_uring if it is available, otherwise epoll.
     case automatic = "auto"
     case ring = "io_uring"
     case epoll
@@ -48,22 +48,22 @@ public enum BackEndChoice: String, SettingChoice {
 
 /// How log lines are written (`dmq.log.format`).
 public enum LogFormatChoice: String, SettingChoice {
-    /// Words and key=value.
+    /// Plain text with key=value fields.
     case text
     case json
 }
 
-/// From which level on log lines are written (`dmq.log.level`).
+/// The lowest level of log messages that are written (`dmq.log.level`).
 public enum LogLevelChoice: String, SettingChoice {
     case debug, info, warn, error
 }
 
-/// How a group finds out who consumes what (`group.coordinator.rebalance.protocols`).
+/// A rebalance protocol of consumer groups (`group.coordinator.rebalance.protocols`).
 public enum GroupProtocolChoice: String, SettingChoice, SettingListElement {
     case classic, consumer
 }
 
-/// Into which protocol a group may change (`group.consumer.migration.policy`).
+/// The allowed changes between the classic and the consumer protocol (`group.consumer.migration.policy`).
 public enum GroupMigrationChoice: String, SettingChoice {
     case bidirectional, upgrade, downgrade, disabled
 }

@@ -1,24 +1,24 @@
-/// Settings of a broker that belong together, under one heading of the page.
+/// Related broker settings, which share a heading in docs/configuration.md.
 public struct SettingFamily: Sendable {
     public let title: String
     public let introduction: String
     public let settings: [SettingDescriptor]
 }
 
-/// The settings of a broker: Kafka's under their names, and dmq's own. What holds for topics without values
-/// of their own stands in `TopicSettings`.
+/// The broker settings: Kafka's under their usual names, and dmq's own. The broker's defaults for topics are
+/// declared in `TopicSettings`.
 public enum BrokerSettings {
-    /// All of them, in the order of the page.
+    /// All families of settings, in the order of docs/configuration.md.
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
         compaction, cluster, groups, transactions, quotas, telemetry,
     ]
 
     static let topicDefaults = SettingFamily(
-        title: "What topics have without their own settings",
+        title: "Defaults for topics",
         introduction: """
-            Each gives the value of a topic's setting to the topics that have none of their own. Of several
-            for one setting the first that is set decides.
+            These apply to topics that do not set the value themselves. If several keys stand for the same
+            topic setting, the first one that is set applies.
             """,
         settings: TopicSettings.brokerDefaults)
 }

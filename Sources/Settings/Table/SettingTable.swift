@@ -1,16 +1,16 @@
 internal import Base
 internal import TextFormats
 
-/// All settings by their names.
+/// Looks up broker and topic settings by name.
 public enum SettingTable {
-    /// What dmq does with a key.
+    /// The classification of a key: a setting of dmq, or an ignored one.
     enum Meaning {
         case setting(SettingDescriptor)
-        /// A setting of Kafka's without effect in dmq.
+        /// A Kafka setting that has no effect in dmq.
         case ignored(reason: String)
     }
 
-    /// The longest name for which the nearest known one is looked for.
+    /// The length limit for per-listener keys, and for unknown keys that get a spelling suggestion.
     static let maximumNameByteCount = 200
 
     public static let topicSettings = TopicSettings.all
@@ -28,7 +28,7 @@ public enum SettingTable {
         return result
     }
 
-    /// Nil for names that are no setting of this scope.
+    /// The descriptor of a setting; nil if `scope` has no setting of that name.
     public static func descriptor(_ name: String, _ scope: SettingScope) -> SettingDescriptor? {
         switch scope {
         case .broker: brokerByName[name] ?? ListenerSetting.descriptor(name)
@@ -37,8 +37,8 @@ public enum SettingTable {
     }
 
     /// - Parameters:
-    ///   - value: some keys are accepted with some values only.
-    ///   - inFile: whether the key is in a broker's file, where fewer keys are errors.
+    ///   - value: the key's value; some unsupported keys are accepted only with certain values.
+    ///   - inFile: whether the key comes from a broker's file, where most unsupported keys are only warnings.
     /// - Throws: `unknown`, `misplaced` or `unserved`.
     static func meaning(
         of name: String, value: String, _ scope: SettingScope, inFile: Bool = false

@@ -1,142 +1,158 @@
-/// The settings of a topic: Kafka's under their names, and dmq's own.
+/// The topic settings: Kafka's under their usual names, and dmq's own.
 public enum TopicSettings {
     // MARK: Segments
 
     public static let segmentBytes = TopicSetting<Int>(
         "segment.bytes", default: 1 << 30, .atLeast(14), .bytes,
         broker: [SettingSynonym("log.segment.bytes")],
-        meaning: "a segment is rolled before it would pass this")
+        meaning: "the maximum size in bytes of a segment; a batch that would exceed it starts a new segment")
     public static let segmentMilliseconds = TopicSetting<Int64>(
         "segment.ms", default: 7 * day, .atLeast(1), .milliseconds,
         broker: [SettingSynonym("log.roll.ms"), .hours("log.roll.hours")],
-        meaning: "a segment is rolled when its first record is this old")
+        meaning: "an append starts a new segment if the first record of the active one is more"
+            + " than this many milliseconds old")
     public static let segmentJitterMilliseconds = TopicSetting<Int64>(
         "segment.jitter.ms", default: 0, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.roll.jitter.ms"), .hours("log.roll.jitter.hours")],
-        meaning: "up to this much is taken off `segment.ms`, at random per segment")
+        meaning: "each segment subtracts a random time of up to this many milliseconds from"
+            + " `segment.ms`, so that segments do not all roll at once")
     public static let segmentIndexBytes = TopicSetting<Int>(
         "segment.index.bytes", default: 10 << 20, .atLeast(4), .bytes,
         broker: [SettingSynonym("log.index.size.max.bytes")],
-        meaning: "an index is full at this size, and its segment is rolled")
+        meaning: "the maximum size in bytes of a segment's offset index and of its time index; a"
+            + " full index starts a new segment")
     public static let indexIntervalBytes = TopicSetting<Int>(
         "index.interval.bytes", default: 4096, .atLeast(0), .bytes,
         broker: [SettingSynonym("log.index.interval.bytes")],
-        meaning: "an index entry at most every so many bytes of log")
+        meaning: "the minimum bytes of record batches between two index entries")
     public static let preallocate = TopicSetting<Bool>(
         "preallocate", default: false, broker: [SettingSynonym("log.preallocate")],
-        meaning: "blocks are allocated ahead of the writes, also where `dmq.segment.preallocate` is false")
+        meaning:
+            "if true, disk blocks are allocated ahead of writes even if `dmq.segment.preallocate` is false")
     public static let preallocateSegments = TopicSetting<Bool>(
         "dmq.segment.preallocate", default: true, broker: [SettingSynonym("dmq.segment.preallocate")],
-        meaning: "blocks are allocated ahead of the writes, a part of a segment at a time")
+        meaning: "whether disk blocks are allocated ahead of writes, a part of a segment at a time")
     public static let fileDeleteDelayMilliseconds = TopicSetting<Int64>(
         "file.delete.delay.ms", default: 60_000, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.segment.delete.delay.ms")],
-        meaning: "how long a deleted segment's files stay, renamed")
+        meaning: "milliseconds for which the renamed files of a deleted segment stay on disk")
 
     // MARK: Retention and compaction
 
     public static let cleanupPolicy = TopicSetting<[CleanupChoice]>(
         "cleanup.policy", default: [.delete], .different, broker: [SettingSynonym("log.cleanup.policy")],
-        meaning: "what happens to old records: delete, compact, or both; empty: nothing")
+        meaning: "how old records are removed: `delete` by age or size, `compact` by key, or both;"
+            + " empty: they are kept")
     public static let retentionMilliseconds = TopicSetting<Int64>(
         "retention.ms", default: 14 * day, .atLeast(-1), .milliseconds,
         broker: [
             SettingSynonym("log.retention.ms"), .minutes("log.retention.minutes"),
             .hours("log.retention.hours"),
         ],
-        meaning: "older segments are deleted; -1: without limit")
+        meaning:
+            "a segment is deleted when its newest record is older than this many milliseconds; -1: no limit")
     public static let retentionBytes = TopicSetting<Int64>(
         "retention.bytes", default: -1, .atLeast(-1), .bytes,
         broker: [SettingSynonym("log.retention.bytes")],
-        meaning: "the oldest segments of a partition beyond this are deleted; -1: without limit")
+        meaning:
+            "the size in bytes of a partition beyond which its oldest segments are deleted; -1: no limit")
     public static let minimumCleanableDirtyRatio = TopicSetting<Double>(
         "min.cleanable.dirty.ratio", default: 0.5, .numbers(0...1), .share,
         broker: [SettingSynonym("log.cleaner.min.cleanable.ratio")],
-        meaning: "the share of uncleaned bytes from which on a log is compacted")
+        meaning: "a log is compacted when the fraction of its bytes that have not been compacted"
+            + " yet exceeds this value")
     public static let minimumCompactionLagMilliseconds = TopicSetting<Int64>(
         "min.compaction.lag.ms", default: 0, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.cleaner.min.compaction.lag.ms")],
-        meaning: "younger records are not compacted")
+        meaning: "records younger than this many milliseconds are not compacted")
     public static let maximumCompactionLagMilliseconds = TopicSetting<Int64>(
         "max.compaction.lag.ms", default: .max, .atLeast(1), .milliseconds,
         broker: [SettingSynonym("log.cleaner.max.compaction.lag.ms")],
-        meaning: "a log with an older uncleaned record is compacted whatever its ratio")
+        meaning: "a log with an uncompacted record older than this many milliseconds is compacted"
+            + " regardless of `min.cleanable.dirty.ratio`")
     public static let deleteRetentionMilliseconds = TopicSetting<Int64>(
         "delete.retention.ms", default: day, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.cleaner.delete.retention.ms")],
-        meaning: "how long compaction keeps tombstones and transaction markers")
+        meaning: "milliseconds for which compaction keeps tombstones and transaction markers")
 
     // MARK: Records
 
     public static let maximumMessageBytes = TopicSetting<Int>(
         "max.message.bytes", default: 1_048_588, .atLeast(0), .bytes,
         broker: [SettingSynonym("message.max.bytes")],
-        meaning: "the largest record batch, header included")
+        meaning: "the maximum size in bytes of a record batch, including its header")
     public static let compressionType = TopicSetting<CompressionChoice>(
         "compression.type", default: .producer, broker: [SettingSynonym("compression.type")],
-        meaning: "how batches are stored; producer: as they were sent")
+        meaning: "the codec with which batches are stored; `producer` keeps each batch as it was sent")
     public static let gzipLevel = TopicSetting<Int>(
         "compression.gzip.level", default: -1, .integers(1...9, or: -1),
         broker: [SettingSynonym("compression.gzip.level")],
-        meaning: "for `compression.type=gzip`; -1: what zlib takes by default")
+        meaning: "the compression level for `compression.type=gzip`; -1: zlib's default")
     public static let lz4Level = TopicSetting<Int>(
         "compression.lz4.level", default: 9, .integers(1...17),
-        broker: [SettingSynonym("compression.lz4.level")], meaning: "for `compression.type=lz4`")
+        broker: [SettingSynonym("compression.lz4.level")],
+        meaning: "the compression level for `compression.type=lz4`")
     public static let zstdLevel = TopicSetting<Int>(
         "compression.zstd.level", default: 3, .integers(-131_072...22),
-        broker: [SettingSynonym("compression.zstd.level")], meaning: "for `compression.type=zstd`")
+        broker: [SettingSynonym("compression.zstd.level")],
+        meaning: "the compression level for `compression.type=zstd`")
     public static let timestampType = TopicSetting<TimestampChoice>(
         "message.timestamp.type", default: .createTime,
         broker: [SettingSynonym("log.message.timestamp.type")],
-        meaning: "whose time records carry: the producer's, or LogAppendTime, the broker's")
+        meaning: "the source of record timestamps: the producer (CreateTime) or the broker's clock"
+            + " at the append (LogAppendTime)")
     public static let timestampBeforeMaximumMilliseconds = TopicSetting<Int64>(
         "message.timestamp.before.max.ms", default: .max, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.message.timestamp.before.max.ms")],
-        meaning: "how far a CreateTime may lie in the past")
+        meaning:
+            "a CreateTime timestamp more than this many milliseconds behind the broker's clock is rejected")
     public static let timestampAfterMaximumMilliseconds = TopicSetting<Int64>(
         "message.timestamp.after.max.ms", default: 3_600_000, .atLeast(0), .milliseconds,
         broker: [SettingSynonym("log.message.timestamp.after.max.ms")],
-        meaning: "how far a CreateTime may lie in the future")
+        meaning:
+            "a CreateTime timestamp more than this many milliseconds ahead of the broker's clock is rejected")
     public static let recordValidation = TopicSetting<RecordValidationChoice>(
         "dmq.record.validation", default: .uncompressed, broker: [SettingSynonym("dmq.record.validation")],
-        meaning:
-            "how closely the records in a client's batch are looked at, beyond checksum and header: none"
-            + " not at"
-            + " all, uncompressed each record's framing in batches that are not compressed, all in all"
-            + " batches, as Kafka does; a compacted log always looks at all")
+        meaning: "the batches in which each record's framing is checked, in addition to checksum"
+            + " and header: `none`, `uncompressed` ones, or `all`, as in Kafka; compacted topics"
+            + " always check all")
 
     // MARK: Durability and replication
 
     public static let durability = TopicSetting<DurabilityChoice>(
         "dmq.ack.durability", default: .synced, broker: [SettingSynonym("dmq.ack.durability")],
-        meaning:
-            "what an append that `acks=all` acknowledged survives: synced a power cut, page-cache the end"
-            + " of the"
-            + " process, which is what Kafka gives by default")
+        meaning: "when an `acks=all` append is acknowledged: `synced` once it is on disk and"
+            + " survives a power cut; `page-cache` once it is written and survives a crash of"
+            + " the process, as in Kafka by default")
     public static let flushMessages = TopicSetting<Int64>(
         "flush.messages", default: .max, .atLeast(1), .none,
         broker: [SettingSynonym("log.flush.interval.messages")],
-        meaning: "with page-cache durability: a log is synced at the latest after so many records")
+        meaning: "a log is synced when this many records are unsynced; useful with"
+            + " `dmq.ack.durability=page-cache`")
     public static let flushMilliseconds = TopicSetting<Int64>(
         "flush.ms", default: .max, .atLeast(0), .milliseconds,
         broker: [
             SettingSynonym("log.flush.interval.ms"), SettingSynonym("log.flush.scheduler.interval.ms"),
         ],
-        meaning: "with page-cache durability: a log is synced at the latest so long after an append")
+        meaning: "a log is synced at the latest this many milliseconds after an append; useful"
+            + " with `dmq.ack.durability=page-cache`")
     public static let minimumInSyncReplicas = TopicSetting<Int>(
         "min.insync.replicas", default: 2, .atLeast(1), broker: [SettingSynonym("min.insync.replicas")],
-        meaning:
-            "`acks=all` is refused while fewer replicas are in sync; 1 by default where there is one replica")
+        meaning: "appends with `acks=all` are rejected while fewer replicas than this are in sync;"
+            + " the default is 1 for a topic with one replica")
     public static let uncleanLeaderElection = TopicSetting<Bool>(
         "unclean.leader.election.enable", default: false,
         broker: [SettingSynonym("unclean.leader.election.enable")],
-        meaning: "a replica that is not in sync may become leader when no other is left, losing records")
+        meaning: "whether an out-of-sync replica may become leader if no in-sync replica is"
+            + " available, which can lose records")
     public static let leaderThrottledReplicas = TopicSetting<[ThrottledReplica]>(
         "leader.replication.throttled.replicas", default: [],
-        meaning: "whose replication the leader slows down to `leader.replication.throttled.rate`")
+        meaning: "the replicas to which `leader.replication.throttled.rate` applies, each as"
+            + " `PARTITION:BROKER`; `*`: all")
     public static let followerThrottledReplicas = TopicSetting<[ThrottledReplica]>(
         "follower.replication.throttled.replicas", default: [],
-        meaning: "whose replication the follower slows down to `follower.replication.throttled.rate`")
+        meaning: "the replicas to which `follower.replication.throttled.rate` applies, each as"
+            + " `PARTITION:BROKER`; `*`: all")
 
     private static let day: Int64 = 86_400_000
 
@@ -159,8 +175,8 @@ public enum TopicSettings {
         (setting.descriptor, setting.brokerDescriptors)
     }
 
-    /// All of them, in the order of the page.
+    /// All topic settings, in the order of docs/configuration.md.
     public static let all: [SettingDescriptor] = table.map(\.0)
-    /// The broker's settings for topics without their own value.
+    /// The broker settings that provide defaults for topics.
     static let brokerDefaults: [SettingDescriptor] = table.flatMap(\.1)
 }

@@ -1,25 +1,25 @@
-/// A key of Kafka's that has no effect in dmq, with the reason and a replacement.
+/// A Kafka key that has no effect in dmq, with the reason and, if there is one, the replacement.
 public struct UnservedKey: Sendable {
-    /// What happens to a key. In a file it is an error only where access depends on it: a file made for Kafka
-    /// starts, as it does with Kafka, which ignores keys that it does not know.
+    /// Whether setting the key is a warning or an error. In a file, only keys that restrict access are
+    /// errors, so that a file written for Kafka starts a broker. Kafka also ignores unknown keys.
     public enum Treatment: Sendable, Equatable {
-        /// A warning.
+        /// Always a warning.
         case ignored
         /// An error on a command line, a warning in a file.
         case refused
-        /// A warning with one of these values, which switch the feature off. With others as `refused`.
+        /// A warning for these values, which turn the feature off. Other values are treated as `refused`.
         case refusedUnless([String])
-        /// A warning with one of these values; with others an error, in a file as well: without the feature
-        /// clients could do what the setting prevents.
+        /// A warning for these values. Other values are an error, even in a file: ignoring them would let
+        /// clients do what the setting is meant to prevent.
         case guarding(unless: [String])
     }
 
-    /// The whole key, or its beginning.
+    /// The complete key, or a prefix of keys if `isPrefix` is true.
     public let name: String
     public let isPrefix: Bool
     public let scope: SettingScope
     public let treatment: Treatment
-    /// Half a sentence: why, and what to do instead.
+    /// A phrase for messages: why the key has no effect, and what to do instead.
     public let reason: String
 
     fileprivate init(
@@ -41,9 +41,9 @@ public struct UnservedKey: Sendable {
         }
     }
 
-    /// Whole keys come before beginnings, longer beginnings before shorter.
+    /// Finds the entry for a key. An exact match takes precedence, then the longest matching prefix.
     static func matching(_ name: String, _ scope: SettingScope) -> UnservedKey? {
-        // Kafka takes these keys for one listener too, or for one mechanism of a listener.
+        // Kafka also accepts the keys in `guards` per listener, or per mechanism of a listener.
         if name.hasPrefix(ListenerSetting.prefix),
             let key = guards.first(where: { $0.scope == scope && name.hasSuffix("." + $0.name) })
         {
@@ -59,10 +59,10 @@ public struct UnservedKey: Sendable {
         return best
     }
 
-    /// All of them, in the order of the page.
+    /// All unserved keys, in the order of docs/configuration.md.
     public static let all: [UnservedKey] = guards + machine + security + plugins + past + elsewhere + ofTopics
 
-    /// Keys that decide what clients may do. Kafka's own classes are accepted: dmq behaves as they do.
+    /// Keys that restrict access. Kafka's built-in classes are accepted, because dmq behaves as they do.
     private static let guards = [
         guarding(
             "principal.builder.class", unless: ["authenticator.DefaultKafkaPrincipalBuilder"],
@@ -90,7 +90,7 @@ public struct UnservedKey: Sendable {
         guarding("alter.config.policy.class.name", "only access control lists limit changes of settings"),
     ]
 
-    /// - Parameter classes: below Kafka's package for security.
+    /// - Parameter classes: the accepted class names, relative to org.apache.kafka.common.security.
     private static func guarding(
         _ name: String, unless classes: [String] = [], _ behaviour: String
     ) -> UnservedKey {
@@ -107,14 +107,14 @@ public struct UnservedKey: Sendable {
         UnservedKey("num.replica.alter.log.dirs.threads", .ignored, lanes),
         UnservedKey("group.coordinator.threads", .ignored, lanes),
         UnservedKey("group.coordinator.background.threads", .ignored, lanes),
-        UnservedKey("group.coordinator.append.linger.ms", .ignored, "appends share syncs as they come"),
-        UnservedKey("group.coordinator.cached.buffer.max.bytes", .ignored, "no buffers are kept for that"),
+        UnservedKey("group.coordinator.append.linger.ms", .ignored, "appends share syncs without a delay"),
+        UnservedKey("group.coordinator.cached.buffer.max.bytes", .ignored, "dmq has no such cache"),
         UnservedKey("offsets.load.buffer.size", .ignored, "offsets are loaded in reads of a fixed size"),
         UnservedKey(
             "transaction.state.log.load.buffer.size", .ignored, "states are loaded in reads of a fixed size"),
         UnservedKey(
             "add.partitions.to.txn.retry.backoff.ms", .ignored,
-            "a transaction that waits for the one before it is told when that has ended"),
+            "a waiting transaction continues as soon as the previous one has ended"),
         UnservedKey("fetch.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
         UnservedKey(
             "producer.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
@@ -122,12 +122,12 @@ public struct UnservedKey: Sendable {
             "delete.records.purgatory.purge.interval.requests", .ignored, "waiting requests need no purging"),
         UnservedKey("log.initial.task.delay.ms", .ignored, "background work begins with the node"),
         UnservedKey("replica.socket.receive.buffer.bytes", .ignored, "the kernel sizes these buffers"),
-        UnservedKey("controller.socket.timeout.ms", .ignored, "the quorum's time-outs hold"),
-        UnservedKey("socket.connection.setup.timeout.ms", .ignored, "the quorum's time-outs hold"),
-        UnservedKey("socket.connection.setup.timeout.max.ms", .ignored, "the quorum's time-outs hold"),
-        UnservedKey("request.timeout.ms", .ignored, "the quorum's time-outs hold"),
-        UnservedKey("controller.performance.*", .ignored, "dmq measures in its own way"),
-        UnservedKey("server.max.startup.time.ms", .ignored, "a start has no time limit"),
+        UnservedKey("controller.socket.timeout.ms", .ignored, "the quorum's time-outs apply"),
+        UnservedKey("socket.connection.setup.timeout.ms", .ignored, "the quorum's time-outs apply"),
+        UnservedKey("socket.connection.setup.timeout.max.ms", .ignored, "the quorum's time-outs apply"),
+        UnservedKey("request.timeout.ms", .ignored, "the quorum's time-outs apply"),
+        UnservedKey("controller.performance.*", .ignored, "dmq has its own metrics"),
+        UnservedKey("server.max.startup.time.ms", .ignored, "startup has no time limit"),
     ]
 
     private static let tokenOptions =
@@ -154,19 +154,20 @@ public struct UnservedKey: Sendable {
         UnservedKey("sasl.login.*", .ignored, "logins need no such setting"),
         UnservedKey("sasl.client.callback.handler.class", .ignored, "dmq runs no Java classes"),
         UnservedKey("password.encoder.*", .ignored, "dmq keeps no passwords"),
-        UnservedKey("listener.name.*", .ignored, "it holds for all listeners, or has no effect in dmq"),
+        UnservedKey(
+            "listener.name.*", .ignored, "the key cannot be set per listener, or has no effect in dmq"),
     ]
 
     private static let java = "dmq runs no Java classes; remove the key"
     private static let plugins = [
         UnservedKey("client.quota.callback.class", .refusedUnless([""]), java),
         UnservedKey(
-            "config.providers", .refusedUnless([""]), "values are taken as they stand; write them out"),
-        UnservedKey("config.providers.*", .ignored, "values are taken as they stand"),
+            "config.providers", .refusedUnless([""]), "variables are not expanded; write the values out"),
+        UnservedKey("config.providers.*", .ignored, "variables are not expanded"),
         UnservedKey("metric.reporters", .ignored, "dmq runs no Java classes"),
-        UnservedKey("metrics.*", .ignored, "dmq measures in its own way"),
+        UnservedKey("metrics.*", .ignored, "dmq has its own metrics"),
         UnservedKey("auto.include.jmx.reporter", .ignored, "there is no Java virtual machine"),
-        UnservedKey("kafka.metrics.*", .ignored, "dmq measures in its own way"),
+        UnservedKey("kafka.metrics.*", .ignored, "dmq has its own metrics"),
         UnservedKey("confluent.*", .ignored, "it belongs to another product"),
     ]
 
@@ -205,7 +206,7 @@ public struct UnservedKey: Sendable {
         UnservedKey(
             "remote.log.storage.system.enable", .refusedUnless(["false"]), "\(tiered); remove the key"),
         UnservedKey("remote.*", .ignored, tiered),
-        UnservedKey("log.local.retention.*", .ignored, "\(tiered); log.retention.* holds"),
+        UnservedKey("log.local.retention.*", .ignored, "\(tiered); log.retention.* applies"),
         UnservedKey("group.share.*", .ignored, shared),
         UnservedKey("share.coordinator.*", .ignored, shared),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
@@ -217,7 +218,7 @@ public struct UnservedKey: Sendable {
         UnservedKey("eligible.leader.replicas.enable", .ignored, "see `dmq cluster features`"),
         UnservedKey("replication.quota.window.*", .ignored, "throttles work without windows"),
         UnservedKey(
-            "alter.log.dirs.replication.quota.window.*", .ignored, "copies are slowed down without windows"),
+            "alter.log.dirs.replication.quota.window.*", .ignored, "throttles work without windows"),
         UnservedKey("unstable.*", .ignored, "only released versions are served"),
     ]
 
@@ -229,8 +230,8 @@ public struct UnservedKey: Sendable {
         UnservedKey(
             "remote.log.delete.on.disable", .refusedUnless(["false"]), "\(tiered); remove the key",
             scope: .topic),
-        UnservedKey("local.retention.ms", .ignored, "\(tiered); retention.ms holds", scope: .topic),
-        UnservedKey("local.retention.bytes", .ignored, "\(tiered); retention.bytes holds", scope: .topic),
+        UnservedKey("local.retention.ms", .ignored, "\(tiered); retention.ms applies", scope: .topic),
+        UnservedKey("local.retention.bytes", .ignored, "\(tiered); retention.bytes applies", scope: .topic),
         UnservedKey("message.format.version", .ignored, format, scope: .topic),
         UnservedKey("message.downconversion.enable", .ignored, format, scope: .topic),
         UnservedKey(

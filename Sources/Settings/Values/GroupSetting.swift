@@ -1,12 +1,12 @@
 internal import Base
 
-/// A setting that a group of the consumer protocol may have of its own (resource type "group"), within bounds
-/// that the broker sets. Milliseconds.
+/// A time in milliseconds that a group with the consumer protocol can override (resource type "group"),
+/// within bounds that the broker sets.
 public struct GroupSetting: Sendable {
     public let name: String
     private let least: BrokerSetting<Int>
     private let most: BrokerSetting<Int>
-    /// What holds for groups without it.
+    /// The broker setting that applies to groups without an override.
     private let common: BrokerSetting<Int>
 
     public static let session = GroupSetting(
@@ -22,13 +22,14 @@ public struct GroupSetting: Sendable {
 
     public static let all = [session, heartbeat]
 
-    /// What the broker's setting for all groups is about.
+    /// The description for users, taken from the corresponding broker setting.
     public var meaning: String { common.descriptor.meaning }
 
     /// The value for groups without one of their own.
     public func standard(_ broker: SettingValues) -> Int64 { Int64(broker[common]) }
 
-    /// What the group has set; nil where it has not. The broker's bounds may have become others since.
+    /// The group's override, or nil if it has none. Clamped, because the broker's bounds may have changed
+    /// since it was set.
     public func value(in own: [String: String], _ broker: SettingValues) -> Int64? {
         guard let number = own[name].flatMap({ Int64(trimmed($0)) }) else { return nil }
         return max(Int64(broker[least]), min(number, Int64(broker[most])))
@@ -43,7 +44,7 @@ public struct GroupSetting: Sendable {
                 + "\(least.descriptor.name) and \(most.descriptor.name) have it")
     }
 
-    /// Checks what all the settings of a group are to be.
+    /// Validates the complete set of a group's overrides, as it would be after a change.
     ///
     /// - Throws: the first name or value that is refused.
     public static func check(_ entries: [String: String], broker: SettingValues) throws(SettingError) {

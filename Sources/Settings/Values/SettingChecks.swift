@@ -1,13 +1,13 @@
-/// Which brokers settings are for.
+/// Whether dynamic settings are stored for all brokers or for one.
 public enum BrokerTarget: Sendable {
     case allBrokers, thisBroker
 }
 
 extension TopicSettingValues {
-    /// Checks what a topic is to be created with, or what all its settings are to be.
+    /// Validates the complete settings of a topic, for its creation or as they would be after a change.
     ///
-    /// - Parameter broker: what other topics have.
-    /// - Returns: the values to store, and the keys that are taken and not stored.
+    /// - Parameter broker: the broker's settings, which provide the defaults.
+    /// - Returns: the values to store, and warnings about keys that are accepted but ignored.
     /// - Throws: the first key or value that is refused.
     public static func check(
         _ entries: [(key: String, value: String?)], broker: SettingValues
@@ -17,7 +17,7 @@ extension TopicSettingValues {
         return result
     }
 
-    /// What does not fit together though each fits by itself.
+    /// Returns the error for topic settings that are valid individually but contradict each other.
     private static func conflict(in own: [String: String], _ broker: SettingValues) -> SettingError? {
         let values = TopicSettingValues(broker: broker, own: own, replicationFactor: 1)
         let minimum = values[TopicSettings.minimumCompactionLagMilliseconds]
@@ -29,9 +29,10 @@ extension TopicSettingValues {
 }
 
 extension SettingValues {
-    /// Checks what all the settings are to be that are stored for a broker, or for all of them.
+    /// Validates the complete dynamic settings of one broker or of all brokers, as they would be after a
+    /// change.
     ///
-    /// - Returns: the values to store, and the keys that are taken and not stored.
+    /// - Returns: the values to store, and warnings about keys that are accepted but ignored.
     /// - Throws: the first key or value that is refused.
     public func check(
         stored entries: [(key: String, value: String?)], for target: BrokerTarget
@@ -51,7 +52,7 @@ extension SettingValues {
 }
 
 extension CheckedSettings {
-    /// Each entry by itself.
+    /// Validates each entry individually, without looking for conflicts between entries.
     init(checking entries: [(key: String, value: String?)], _ scope: SettingScope) throws(SettingError) {
         for (name, value) in entries {
             guard let value else {

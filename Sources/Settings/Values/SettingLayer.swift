@@ -1,8 +1,8 @@
-/// Where a broker's value stands. A later layer's goes before an earlier one's.
+/// A source of broker settings. Later cases override earlier ones.
 public enum SettingLayer: Int, Sendable, CaseIterable {
     case defaults, file, commandLine, allBrokers, thisBroker
 
-    /// What clients are told of it.
+    /// The source that DescribeConfigs reports for this layer.
     public var source: SettingSource {
         switch self {
         case .defaults: .defaults
@@ -13,7 +13,7 @@ public enum SettingLayer: Int, Sendable, CaseIterable {
     }
 }
 
-/// Where a value comes from, as DescribeConfigs tells it (KIP-226); raw values are the protocol's.
+/// The source of a value as DescribeConfigs reports it (KIP-226). Raw values are those of the protocol.
 public enum SettingSource: Int8, Sendable, CaseIterable {
     case topic = 1
     case dynamicBroker = 2
@@ -21,7 +21,7 @@ public enum SettingSource: Int8, Sendable, CaseIterable {
     case staticBroker = 4
     case defaults = 5
 
-    /// Kafka's name for it.
+    /// Kafka's name for the source.
     public var name: String {
         switch self {
         case .topic: "DYNAMIC_TOPIC_CONFIG"

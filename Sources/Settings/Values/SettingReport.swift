@@ -1,22 +1,22 @@
 internal import Base
 
-/// What DescribeConfigs and `dmq config list` tell of one setting.
+/// The value and origin of one setting, as DescribeConfigs and `dmq config list` report them.
 public struct SettingReport: Sendable {
-    /// A place that has a value, whether it holds or not.
+    /// A value from one key and source, which may be overridden by another.
     public struct Synonym: Sendable, Equatable {
         public let name: String
-        /// Nil for one that is not shown.
+        /// The value; nil if it is a secret.
         public let value: String?
         public let source: SettingSource
     }
 
     public let descriptor: SettingDescriptor
-    /// The value that holds; nil for none, and for one that is not shown.
+    /// The effective value; nil if there is none or if it is a secret.
     public let value: String?
     public let source: SettingSource
-    /// Cannot be changed while the broker runs.
+    /// Whether the setting cannot be changed while the broker runs.
     public let isReadOnly: Bool
-    /// All places that have a value, the one that holds first.
+    /// All keys and sources that have a value, beginning with the effective one.
     public let synonyms: [Synonym]
 
     public var name: String { descriptor.name }
@@ -33,19 +33,19 @@ public struct SettingReport: Sendable {
 }
 
 extension SettingValues {
-    /// All settings of the broker, by name, with those that are set for single listeners.
+    /// Reports all broker settings, including per-listener ones that are set, sorted by name.
     public func reports() -> [SettingReport] {
         let ofListeners = Set(SettingLayer.allCases.flatMap { texts(in: $0).keys })
             .compactMap { ListenerSetting.descriptor($0) }
         return (SettingTable.brokerSettings + ofListeners).sorted { $0.name < $1.name }.map(report)
     }
 
-    /// Nil where there is no such setting.
+    /// Reports one setting; nil if there is no setting of that name.
     public func report(_ name: String) -> SettingReport? {
         SettingTable.descriptor(name, .broker).map(report)
     }
 
-    /// What is set for all brokers together, by name.
+    /// Reports the dynamic settings that are stored for all brokers, sorted by name.
     public func reportsForAllBrokers() -> [SettingReport] {
         texts(in: .allBrokers).keys.sorted().compactMap { name in
             SettingTable.descriptor(name, .broker).map { descriptor in
@@ -63,13 +63,13 @@ extension SettingValues {
             synonyms: places(of: descriptor))
     }
 
-    /// Where the setting or one of its synonyms has a value, the place with the most say first.
+    /// The values of the setting and its synonyms in all layers, highest precedence first.
     func places(of descriptor: SettingDescriptor) -> [SettingReport.Synonym] {
         var places: [SettingReport.Synonym] = []
         for layer in SettingLayer.allCases.reversed() {
             let texts = texts(in: layer)
             for synonym in descriptor.synonyms {
-                // The file's value of what the command line sets as well is of no interest.
+                // File and command line are reported as one source, so skip the overridden file value.
                 guard let text = texts[synonym.name],
                     !places.contains(where: { $0.name == synonym.name && $0.source == layer.source })
                 else { continue }
@@ -81,19 +81,19 @@ extension SettingValues {
         return places
     }
 
-    /// Whether a setting has another source than its default.
+    /// Whether this exact key is set in any layer other than the defaults.
     public func isSet(named name: String) -> Bool {
         SettingLayer.allCases.contains { $0 != .defaults && texts(in: $0)[name] != nil }
     }
 }
 
 extension TopicSettingValues {
-    /// All settings of the topic, by name.
+    /// Reports all settings of the topic, sorted by name.
     public func reports() -> [SettingReport] {
         SettingTable.topicSettings.sorted { $0.name < $1.name }.map(report)
     }
 
-    /// Nil where there is no such setting.
+    /// Reports one setting; nil if there is no setting of that name.
     public func report(_ name: String) -> SettingReport? {
         SettingTable.descriptor(name, .topic).map(report)
     }
@@ -105,8 +105,8 @@ extension TopicSettingValues {
         }
         var value = text(descriptor.name)
         var places = broker.places(of: descriptor)
-        // The default of one setting depends on the topic. With eligible leader replicas the controller
-        // writes the usual default down for all brokers, which asks no more of a topic with one replica.
+        // `min.insync.replicas` defaults to 1 for a topic with one replica. That also applies if the
+        // controller has stored the usual default for all brokers, as it does with eligible leader replicas.
         if own == nil, replicationFactor == 1, descriptor.name == TopicSettings.minimumInSyncReplicas.name,
             places.allSatisfy({
                 $0.value == descriptor.defaultText

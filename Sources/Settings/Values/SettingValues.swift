@@ -1,18 +1,19 @@
 internal import Base
 
-/// The settings of one broker, from all layers: what holds, and where it comes from. A value; a change makes
-/// another one.
+/// The settings of one broker: the values of all layers, and the effective values that result. Immutable; a
+/// change returns a new value.
 ///
-/// Reading costs a look-up and the parsing of a short text: whatever reads a setting per request keeps it.
+/// Each read is a dictionary look-up and parses a short string, so code that needs a setting for every
+/// request should cache it.
 public struct SettingValues: Sendable {
-    /// Per layer what is set there, checked. The layer of the defaults is not among them.
+    /// The validated values that are set in each layer, except the layer of defaults.
     private var layers: [SettingLayer: [String: String]] = [:]
-    /// What holds, by the name of a broker's setting.
+    /// The effective values of the broker settings, by name.
     private var brokerValues: [String: String]
-    /// What holds for topics without a value of their own, by the name of the topic's setting.
+    /// The effective defaults for topics, by the name of the topic setting.
     private var topicValues: [String: String]
 
-    /// Nothing is set.
+    /// Creates settings that all have their defaults.
     public init() {
         brokerValues = Self.defaultBrokerValues
         topicValues = Self.defaultTopicValues
@@ -28,38 +29,39 @@ public struct SettingValues: Sendable {
 
     // MARK: Reading
 
-    /// The value that holds.
+    /// The effective value of a broker setting.
     public subscript<Value: SettingValue>(setting: BrokerSetting<Value>) -> Value {
         value(of: brokerValues[setting.name], setting.descriptor)
     }
 
-    /// The value for topics that have none of their own. `min.insync.replicas` depends on the topic; ask
-    /// `TopicSettingValues` for it.
+    /// The broker's default for a topic setting. The default of `min.insync.replicas` depends on the topic;
+    /// read it from `TopicSettingValues`.
     public subscript<Value: SettingValue>(setting: TopicSetting<Value>) -> Value {
         value(of: topicValues[setting.name], setting.descriptor)
     }
 
-    /// Nil where there is no such setting, or no value.
+    /// The effective value of a broker setting as text; nil if the setting is unknown or has no value.
     public func text(_ name: String) -> String? { brokerValues[name] }
 
     func topicText(_ name: String) -> String? { topicValues[name] }
 
-    /// Whether somebody has set this, as against its default.
+    /// Whether the setting or one of its synonyms is set explicitly in any layer.
     public func isSet<Value>(_ setting: BrokerSetting<Value>) -> Bool {
         setting.descriptor.synonyms.contains { synonym in
             layers.values.contains { $0[synonym.name] != nil }
         }
     }
 
-    /// What is set in a layer, by name.
+    /// The values that are set in a layer, by name.
     public func texts(in layer: SettingLayer) -> [String: String] {
         layer == .defaults ? Self.defaultValues : layers[layer] ?? [:]
     }
 
     // MARK: Other values
 
-    /// With a layer exchanged, such as by what the cluster's metadata say now. Keys that are no settings or
-    /// whose values do not fit are left out and told: metadata may come from a later version.
+    /// Returns a copy with one layer replaced, for example after a change in the cluster's metadata. Unknown
+    /// keys and invalid values are skipped and returned as `refused`, because a later version may have
+    /// written them.
     public func replacing(
         _ layer: SettingLayer, with texts: [String: String]
     ) -> (values: SettingValues, refused: [SettingError]) {
@@ -93,7 +95,7 @@ public struct SettingValues: Sendable {
         for layer in SettingLayer.allCases where layer != .defaults {
             values.merge(layers[layer] ?? [:]) { $1 }
         }
-        // A key that stands for another holds for it as well; those for topics are told as they are.
+        // Resolve synonyms, such as `broker.id` for `node.id`. Defaults for topics are reported as set.
         let ofTopics = Set(TopicSettings.brokerDefaults.map(\.name))
         for setting in SettingTable.brokerSettings
         where setting.synonyms.count > 1 && !ofTopics.contains(setting.name) {
@@ -113,7 +115,8 @@ public struct SettingValues: Sendable {
         return values
     }
 
-    /// The last layer in which one of the synonyms is set decides, there the first of them.
+    /// The effective value among synonyms: the highest layer that sets any of them applies, and within that
+    /// layer the first synonym.
     private static func resolved(
         _ synonyms: [SettingSynonym], _ layers: [SettingLayer: [String: String]]
     ) -> String? {
@@ -127,7 +130,7 @@ public struct SettingValues: Sendable {
     }
 }
 
-/// Values were checked when they were set, so that what is stored can be read.
+/// Parses a stored value. Values are validated when they are set, so a failure here is a bug.
 func value<Value: SettingValue>(of text: String?, _ descriptor: SettingDescriptor) -> Value {
     if let text {
         if let value = Value(settingText: text) { return value }

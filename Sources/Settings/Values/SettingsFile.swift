@@ -1,22 +1,22 @@
 internal import Base
 
-/// Keys and values from outside, with warnings about them.
+/// Validated keys and values from a file, a command line or a request, with warnings about them.
 public struct CheckedSettings: Sendable {
-    /// By name, each valid by itself.
+    /// The values by name. Each is valid individually; they may still conflict.
     public internal(set) var values: [String: String] = [:]
     public internal(set) var warnings: [SettingWarning] = []
 }
 
 extension SettingValues {
-    /// The largest `server.properties`; Kafka's own has 7 KiB.
+    /// The size limit for a `server.properties`; Kafka's sample file has 7 KiB.
     public static let maximumFileByteCount = 1 << 20
 
-    /// The values that a node starts with.
+    /// Reads the settings with which a node starts from its file and its command line.
     ///
     /// - Parameters:
     ///   - file: the content of a `server.properties`, read by Kafka's rules; nil: none.
-    ///   - commandLine: of `--set key=value`, in their order; values may have units of their own (`14d`,
-    ///     `1GiB`). The last of several for one key counts. A key that is not known is an error.
+    ///   - commandLine: the pairs of `--set key=value`, in order; values may have units (`14d`, `1GiB`). If a
+    ///     key is repeated, the last value applies. An unknown key is an error.
     /// - Throws: all errors, not only the first.
     public static func starting(
         file: [UInt8]?, commandLine: [(key: String, value: String)] = []
@@ -26,7 +26,7 @@ extension SettingValues {
         throw SettingErrors(errors: review.errors)
     }
 
-    /// Each error takes a search for the nearest known key.
+    /// Limits the errors that are collected, because each needs a search for the most similar known key.
     private static let maximumErrorCount = 50
 
     static func check(
@@ -102,7 +102,7 @@ extension SettingValues {
         return queued > 0 ? min(queued, memory) : memory
     }
 
-    /// Where the logs lie, as they are written: relative paths are from where the node is started.
+    /// The log directories as configured. Relative paths start at the node's working directory.
     public var logDirectoryPaths: [String] {
         self[BrokerSettings.logDirectories] ?? self[BrokerSettings.logDirectory]
     }

@@ -1,17 +1,18 @@
 internal import Base
 internal import TextFormats
 
-/// Reads a broker's file as Kafka does: the last of several lines for one key counts, and keys that are not
-/// known are left out with a warning.
+/// Reads a broker's file as Kafka does: if a key is repeated, the last line applies, and unknown keys are
+/// skipped with a warning.
 ///
-/// Characters that an editor does not show (a non-breaking space behind a number) are removed where the value
-/// is not valid with them.
+/// Invisible characters, such as a non-breaking space after a number, are removed if they make a value
+/// invalid.
 struct SettingsFileReader {
     private(set) var result = CheckedSettings()
     private(set) var errors: [SettingError] = []
     private let properties: [(name: String, property: JavaProperty)]
 
-    /// A file that is none of ours has a message a line, and each takes a search for the nearest known key.
+    /// Limits errors and unknown keys: an unrelated file would cause one per line, each with a search for the
+    /// most similar known key.
     private static let maximumMessageCount = 50
 
     /// - Parameter bytes: the content of a `server.properties`.
@@ -41,7 +42,7 @@ struct SettingsFileReader {
     }
 
     private mutating func take(_ name: String, _ property: JavaProperty) {
-        // A comment behind a character that cannot be seen.
+        // The line is a comment that begins with an invisible character.
         if name.hasPrefix("#") || name.hasPrefix("!") { return }
         if name == BrokerSettings.brokerID.name, trimmed(property.value) == "-1" {
             return warn(.ignored, name, property, "a node does not get a number by itself; set node.id")
@@ -66,8 +67,8 @@ struct SettingsFileReader {
         }
     }
 
-    /// Whether an authorizer that dmq does not have may be left out: with it, too, every client could do
-    /// everything as long as there are no access control lists.
+    /// Whether an unsupported authorizer can be ignored: the file would let every client do everything even
+    /// with that authorizer, as long as there are no access control lists.
     private var allowsEveryone: Bool {
         func value(_ name: String) -> String { properties.last { $0.name == name }?.property.value ?? "" }
         return LenientFlag(settingText: value(BrokerSettings.allowsEveryoneWithoutEntries.name)).isSet
@@ -75,7 +76,7 @@ struct SettingsFileReader {
                 .contains("User:ANONYMOUS")
     }
 
-    /// The value as Kafka reads it, or what an editor shows where only that is valid.
+    /// Returns the value as Kafka reads it or, if that is invalid, as an editor shows it.
     private mutating func value(
         of descriptor: SettingDescriptor, _ property: JavaProperty
     ) throws(SettingError) -> String {
@@ -91,7 +92,7 @@ struct SettingsFileReader {
             try descriptor.check(value)
         } catch {
             if visible == value { throw error }
-            // The message then has the text that an editor shows.
+            // Check the visible text, so that an error quotes what the user sees in an editor.
             try descriptor.check(visible)
             return visible
         }
@@ -109,7 +110,7 @@ struct SettingsFileReader {
         return value
     }
 
-    /// Refuses a value that Kafka would take from elsewhere: `${env:DATA}` with a provider of that name.
+    /// Rejects a value that Kafka would expand with a configured provider, such as `${env:DATA}`.
     private func checkProvider(_ descriptor: SettingDescriptor, _ value: String) throws(SettingError) {
         guard value.contains("${"), let list = properties.last(where: { $0.name == "config.providers" })
         else { return }
@@ -120,7 +121,7 @@ struct SettingsFileReader {
         }
     }
 
-    /// A key without characters that an editor does not show, if it is a known one then.
+    /// Removes invisible characters from a key if the result is a known key or a comment.
     private static func name(_ key: String) -> String {
         let visible = visible(key)
         if visible == key || visible.isEmpty { return key }
@@ -135,7 +136,8 @@ struct SettingsFileReader {
     /// around it.
     private static func visible(_ text: String) -> String { withoutHiddenEnds(asUTF8(text)) }
 
-    /// Java reads each byte as a character: text whose bytes are UTF-8 was meant as that.
+    /// Decodes `text` again as UTF-8 if its bytes are valid UTF-8. Java's properties format reads each byte
+    /// as one character (ISO 8859-1), but editors usually write UTF-8.
     private static func asUTF8(_ text: String) -> String {
         guard text.utf8.count != text.unicodeScalars.count,
             text.unicodeScalars.allSatisfy({ $0.value < 0x100 })

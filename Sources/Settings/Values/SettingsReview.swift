@@ -1,13 +1,14 @@
 internal import Base
 
-/// All messages about a file and a command line, for a start and for a check without one.
+/// The values, errors and warnings from a settings file and a command line, for a start or for `dmq server
+/// --check`.
 public struct SettingsReview: Sendable {
-    /// Values with errors are left out.
+    /// The resulting settings, without the invalid values.
     public let values: SettingValues
     public let errors: [SettingError]
     public let warnings: [SettingWarning]
 
-    /// Parameters as of `SettingValues.starting`.
+    /// Reads and validates the settings. The parameters are those of `SettingValues.starting`.
     public init(file: [UInt8]?, commandLine: [(key: String, value: String)] = []) {
         var errors: [SettingError] = []
         var fromFile = CheckedSettings()

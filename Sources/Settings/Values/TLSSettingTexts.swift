@@ -1,4 +1,4 @@
-/// A setting of TLS as it holds for a listener.
+/// The effective value of a TLS setting for one listener.
 public struct TLSSettingText: Sendable, Equatable {
     /// The name under which it is set, for messages.
     public let name: String
@@ -6,7 +6,8 @@ public struct TLSSettingText: Sendable, Equatable {
 }
 
 extension SettingValues {
-    /// All settings of TLS that have a value, by Kafka's keys: the listener's own, else those of all.
+    /// The TLS settings of a listener that have a value, by their general key. A per-listener value overrides
+    /// the general one.
     public func tlsTexts(listener: String) -> [String: TLSSettingText] {
         var result: [String: TLSSettingText] = [:]
         func take<Value>(_ setting: BrokerSetting<Value>) {
@@ -31,15 +32,15 @@ extension SettingValues {
         take(BrokerSettings.tlsVersions)
         take(BrokerSettings.newestTLSVersion)
         take(BrokerSettings.cipherSuites)
-        // Empty means that no name is checked.
+        // Always include this setting: an empty value turns off host name verification.
         let check = read(BrokerSettings.hostNameCheck, listener: listener)
         result[BrokerSettings.hostNameCheck.name] = TLSSettingText(
             name: BrokerSettings.hostNameCheck.name, text: check)
         return result
     }
 
-    /// `ssl.client.auth` of a listener. With SASL, clients have a name already: as with Kafka, only the
-    /// listener's own setting makes them show a certificate as well.
+    /// `ssl.client.auth` of a listener. As in Kafka, a SASL_SSL listener ignores the general setting, because
+    /// SASL already identifies its clients.
     public func clientCertificates(
         listener: String, _ securityProtocol: SecurityProtocol
     ) -> ClientCertificateChoice {

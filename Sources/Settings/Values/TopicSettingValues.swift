@@ -1,16 +1,16 @@
 internal import Base
 
-/// The settings of one topic: its own over what its broker says for all.
+/// The settings of one topic: its own values, with the broker's defaults for the rest.
 public struct TopicSettingValues: Sendable {
     public let broker: SettingValues
-    /// What was set for the topic, checked.
+    /// The validated values that are set on the topic.
     public let own: [String: String]
     /// Decides the default of `min.insync.replicas`.
     public let replicationFactor: Int
 
     /// - Parameters:
-    ///   - own: what was set for the topic. Keys that are no settings or whose values do not fit are left
-    ///     out: metadata may come from a later version.
+    ///   - own: the values that are set on the topic. Unknown keys and invalid values are skipped, because a
+    ///     later version may have written them to the metadata.
     ///   - replicationFactor: at least 1.
     public init(broker: SettingValues, own: [String: String], replicationFactor: Int) {
         invariant(replicationFactor >= 1, "a topic with \(replicationFactor) replicas")
@@ -27,12 +27,12 @@ public struct TopicSettingValues: Sendable {
         self.own = good
     }
 
-    /// The value that holds.
+    /// The effective value of a topic setting.
     public subscript<Value: SettingValue>(setting: TopicSetting<Value>) -> Value {
         value(of: text(setting.name), setting.descriptor)
     }
 
-    /// Nil where there is no such setting.
+    /// The effective value as text; nil if there is no such setting.
     public func text(_ name: String) -> String? {
         if let text = own[name] { return text }
         if name == TopicSettings.minimumInSyncReplicas.name,
