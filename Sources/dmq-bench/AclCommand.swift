@@ -7,13 +7,14 @@ import SystemIO
 struct AclCommand {
     static let name = "acl"
     static let description = CommandDescription(
-        name: "dmq-bench acl", summary: "Measures decisions about access.",
+        name: "dmq-bench acl", summary: "Measures authorization checks per second.",
         options: [
             CommandOption(
                 "entries", .integer(1...10_000_000), placeholder: "COUNT",
-                summary: "access control entries (10000)"),
+                summary: "access control entries [10000]"),
             CommandOption(
-                "checks", .integer(1...1_000_000_000), placeholder: "COUNT", summary: "decisions (5000000)"),
+                "checks", .integer(1...1_000_000_000), placeholder: "COUNT",
+                summary: "authorization checks [5000000]"),
         ])
 
     private let entryCount: Int

@@ -10,16 +10,16 @@ import SystemIO
 struct MetadataCommand {
     static let description = CommandDescription(
         name: "dmq-bench metadata",
-        summary: "Measures the controller: topics made, starts from the log and from a snapshot.",
+        summary: "Measures the controller: creating topics, and starting from the log and from a snapshot.",
         options: [
             CommandOption(
                 "partitions", .integer(1...10_000_000), placeholder: "COUNT",
-                summary: "partitions to be made (100000)"),
+                summary: "partitions to create [100000]"),
             CommandOption(
                 "partitions-per-topic", .integer(1...5000), placeholder: "COUNT",
-                summary: "partitions of each topic (100)"),
+                summary: "partitions per topic [100]"),
             CommandOption(
-                "directory", .text, placeholder: "PATH", summary: "where files are written (/tmp)"),
+                "directory", .text, placeholder: "PATH", summary: "where files are written [/tmp]"),
         ])
 
     private let partitionCount: Int

@@ -8,18 +8,19 @@ enum StorageCommand {
         name: "storage", summary: "Measures the storage engine.", options: options,
         subcommands: [
             CommandDescription(name: "append", summary: "Appends batches to logs."),
-            CommandDescription(name: "read", summary: "Reads a log to a socket by sendfile."),
+            CommandDescription(name: "read", summary: "Sends a log to a socket with sendfile."),
             CommandDescription(
-                name: "recover", summary: "Opens a log after a crash: reads and checks all of it."),
-            CommandDescription(name: "lookup", summary: "Searches an offset index in mapped memory."),
+                name: "recover", summary: "Recovers a log after a crash, reading and checking all of it."),
+            CommandDescription(name: "lookup", summary: "Searches a memory-mapped offset index."),
             CommandDescription(
                 name: "open", summary: "Opens a log of many segments after a clean shutdown."),
             CommandDescription(
                 name: "endure",
-                summary: "Appends numbered records, to be killed meanwhile, saying how many are synced."),
+                summary: "Crash test: appends numbered records and prints how many are synced."),
             CommandDescription(
-                name: "check", summary: "Looks whether what endure reported is in --directory."),
-            CommandDescription(name: "all", summary: "Everything that has a target, with its target."),
+                name: "check", summary: "Verifies the log that endure left in --directory."),
+            CommandDescription(
+                name: "all", summary: "Runs the storage benchmarks and compares them with their targets."),
         ])
 
     /// - Returns: the program's exit status.
@@ -45,30 +46,34 @@ enum StorageCommand {
                 "codec", .choice(StorageOptions.codecs.map(\.name)), default: "none",
                 summary: "compression of the batches"),
             CommandOption(
-                "partitions", .integer(1...256), default: "1", summary: "logs that are appended to in turn"),
+                "partitions", .integer(1...256), default: "1",
+                summary: "number of logs, appended to round-robin"),
             CommandOption(
                 "appenders", .integer(1...1024),
-                summary: "appends that wait at once, over all partitions (1, or 64 if synced)"),
+                summary: "concurrent appends over all partitions [1, or 64 if synced]"),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
-                summary: "what an append waits for"),
+                summary: "whether an append waits for the sync or only for the write"),
             CommandOption(
                 "back-end", .choice(AppendQueueChoice.allCases.map(\.rawValue)), default: "auto",
-                summary: "append queue"),
+                summary: "kernel interface of the append queue"),
             CommandOption(
                 "road", .choice(AppendMethod.allCases.map(\.rawValue)), default: "direct",
-                summary: "pwritev by the lane, or write and sync linked in the queue"),
-            CommandOption("preallocate", onOff, default: "on", summary: "allocate blocks ahead, both sides"),
+                summary: "append method: pwritev on the lane (direct), or a linked write and sync (queued)"),
+            CommandOption(
+                "preallocate", onOff, default: "on",
+                summary: "preallocate disk blocks, in dmq and in the baseline"),
             CommandOption(
                 "recycle", onOff, default: "off",
-                summary: "append over the cached files of deleted segments, both sides"),
-            CommandOption("total-bytes", .byteCount, default: "1GiB", summary: "bytes of one run"),
+                summary: "reuse the cached files of deleted segments, in dmq and in the baseline"),
+            CommandOption("total-bytes", .byteCount, default: "1GiB", summary: "bytes per run"),
             CommandOption("segment-bytes", .byteCount, default: "1GiB", summary: "size of a segment"),
             CommandOption(
-                "slice-bytes", .byteCount, default: "1MiB", summary: "the most that one read may give"),
+                "slice-bytes", .byteCount, default: "1MiB", summary: "maximum size of one read"),
             CommandOption(
-                "segments", .integer(1...100_000), default: "1000", summary: "segments of the log to open"),
+                "segments", .integer(1...100_000), default: "1000", summary: "open: segments in the log"),
             CommandOption(
-                "lookups", .integer(1...1_000_000_000), default: "2000000", summary: "searches of one run"),
+                "lookups", .integer(1...1_000_000_000), default: "2000000",
+                summary: "lookup: searches per run"),
         ] + SuiteOptions.commandOptions
 }

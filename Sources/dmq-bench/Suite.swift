@@ -30,13 +30,14 @@ struct SuiteOptions: Equatable {
     static let commandOptions = [
         CommandOption(
             "directory", .text, placeholder: "PATH", default: "/var/tmp",
-            summary: "where the files go, in a directory of their own that is removed at the end"),
-        CommandOption("repeat", .integer(1...1000), default: "5", summary: "runs of each side"),
+            summary: "where to create the temporary directory for the benchmark's files"),
+        CommandOption(
+            "repeat", .integer(1...1000), default: "5", summary: "runs each of dmq and of the baseline"),
         CommandOption(
             "touch-bytes", .byteCount, default: "8GiB",
-            summary: "memory to touch first, half of what is free at most: fresh pages are slow"),
-        CommandOption("json", .flag, summary: "print JSON, one benchmark a line"),
-        CommandOption("smoke", .flag, summary: "small sizes, one run: shows that it works, measures nothing"),
+            summary: "memory to touch first, as unused pages are slow; at most half of the free memory"),
+        CommandOption("json", .flag, summary: "print JSON, one benchmark per line"),
+        CommandOption("smoke", .flag, summary: "one run with small sizes, only to check that it works"),
     ]
 }
 

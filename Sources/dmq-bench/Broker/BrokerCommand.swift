@@ -7,41 +7,48 @@ enum BrokerCommand {
     static let name = "broker"
 
     static let description = CommandDescription(
-        name: name, summary: "Measures dmq server beside a server in C that only receives and writes.",
+        name: name, summary: "Compares dmq server with a C server that only receives and writes.",
         options: options,
         subcommands: [
             CommandDescription(name: "produce", summary: "One producer with large batches."),
             CommandDescription(
-                name: "client", summary: "One producer with dmq's client, synced and beside the page cache."),
-            CommandDescription(name: "consume", summary: "One consumer of what is in the page cache."),
-            CommandDescription(name: "latency", summary: "One record at a time, at a rate."),
+                name: "client", summary: "One producer with dmq's client: synced compared with page-cache."),
+            CommandDescription(name: "consume", summary: "One consumer that reads from the page cache."),
+            CommandDescription(name: "latency", summary: "Latency of single records at a fixed rate."),
             CommandDescription(
-                name: "crowd", summary: "Many producers of single records, and consumers at the tail."),
+                name: "crowd", summary: "Many producers of single records, and consumers at the log's end."),
             CommandDescription(
                 name: "requests",
-                summary: "Instructions, allocations and more for each request, counted by valgrind."),
+                summary: "Instructions, allocations and other costs per request, counted by valgrind."),
             CommandDescription(
-                name: "start", summary: "Start to the first answer; memory and CPU time with nothing to do."),
-            CommandDescription(name: "restart", summary: "The same with many partitions that were stored."),
+                name: "start", summary: "Time from start to the first response; idle memory and CPU time."),
             CommandDescription(
-                name: "groups", summary: "Members of one group, and groups: join, heartbeat, commit."),
+                name: "restart", summary: "Restart time and idle costs with many stored partitions."),
             CommandDescription(
-                name: "replication", summary: "Three nodes that replicate all records, beside one."),
-            CommandDescription(name: "replication-cost", summary: "Of that, only the producers of batches."),
+                name: "groups",
+                summary: "Joins, heartbeats and commits in one large group and in many small ones."),
             CommandDescription(
-                name: "replication-latency", summary: "Of that, only single records at a rate."),
+                name: "replication",
+                summary: "Compares three replicating nodes with one; runs the next three."),
             CommandDescription(
-                name: "replication-partitions", summary: "Of that, only many partitions, and failover."),
-            CommandDescription(name: "all", summary: "Everything that has a target, with its target."),
+                name: "replication-cost", summary: "Throughput and CPU time of replicating large batches."),
             CommandDescription(
-                name: "ceiling", summary: "Only serves, in C, with its files in --directory, until killed."),
+                name: "replication-latency", summary: "Latency of replicated records at a fixed rate."),
+            CommandDescription(
+                name: "replication-partitions",
+                summary: "Idle costs and failover time with many replicated partitions."),
+            CommandDescription(
+                name: "all", summary: "Runs the broker benchmarks and compares them with their targets."),
+            CommandDescription(
+                name: "ceiling",
+                summary: "Runs only the C server, with its files in --directory, until killed."),
         ],
         examples: [
-            CommandExample("dmq-bench broker all", "all figures and their targets"),
+            CommandExample("dmq-bench broker all", "all results and their targets"),
             CommandExample(
                 "dmq-bench broker produce --record-bytes 100 --durability synced", "small records, synced"),
             CommandExample(
-                "dmq-bench broker produce --set num.network.threads=1", "with another setting of the server"),
+                "dmq-bench broker produce --set dmq.lanes=1", "with a changed setting of dmq server"),
         ])
 
     /// - Returns: the program's exit status.
@@ -62,42 +69,53 @@ enum BrokerCommand {
 
     private static let options =
         [
-            CommandOption("record-bytes", .byteCount, default: "1KiB", summary: "size of a value"),
+            CommandOption("record-bytes", .byteCount, default: "1KiB", summary: "size of a record's value"),
             CommandOption(
                 "batch-bytes", .byteCount, default: "64KiB",
-                summary: "size of a batch; crowds send single records"),
+                summary: "size of a batch; crowd always sends single records"),
             CommandOption(
-                "partitions", .integer(1...256), default: "6", summary: "of the topic, written to in turn"),
+                "partitions", .integer(1...256), default: "6",
+                summary: "partitions of the topic, written round-robin"),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
-                summary: "what an acknowledgement means"),
+                summary: "whether records are acknowledged when synced or when written"),
             CommandOption(
-                "in-flight", .integer(1...256), default: "5", summary: "requests of a connection at once"),
+                "in-flight", .integer(1...256), default: "5", summary: "requests in flight per connection"),
             CommandOption(
-                "total-bytes", .byteCount, default: "1GiB", summary: "values written or read in a run"),
+                "total-bytes", .byteCount, default: "1GiB", summary: "bytes of values written or read per run"
+            ),
             CommandOption(
-                "fetch-bytes", .byteCount, default: "1MiB", summary: "the most that one answer may have"),
+                "fetch-bytes", .byteCount, default: "1MiB", summary: "maximum size of a fetch response"),
             CommandOption(
-                "rate", .integer(1...100_000), default: "1000", summary: "records a second, for latency"),
-            CommandOption("duration", .duration, default: "10s", summary: "of a run at a rate, or idle"),
-            CommandOption("producers", .integer(1...10_000), default: "1000", summary: "of a crowd"),
-            CommandOption("consumers", .integer(0...1000), default: "50", summary: "of a crowd, at the tail"),
+                "rate", .integer(1...100_000), default: "1000", summary: "latency: records per second"),
             CommandOption(
-                "requests", .integer(1...100_000_000), default: "300000", summary: "of a crowd's run"),
+                "duration", .duration, default: "10s",
+                summary: "length of a latency run or of an idle measurement"),
+            CommandOption(
+                "producers", .integer(1...10_000), default: "1000", summary: "crowd: number of producers"),
+            CommandOption(
+                "consumers", .integer(0...1000), default: "50", summary: "crowd: number of consumers"),
+            CommandOption(
+                "requests", .integer(1...100_000_000), default: "300000",
+                summary: "crowd: produce requests per run"),
             CommandOption(
                 "stored-partitions", .integer(1...1_000_000), default: "10000",
-                summary: "of a server that starts again"),
+                summary: "restart: number of partitions"),
             CommandOption(
                 "stored-batches", .integer(0...100_000), default: "0",
-                summary: "in each of up to 5000 of them, so that logs are opened and recovered"),
+                summary: "restart: batches in each of up to 5000 partitions, whose logs are then recovered"),
             CommandOption(
                 "replicated-partitions", .integer(1...5000), default: "2000",
-                summary: "of three nodes, with a replica on each"),
-            CommandOption("members", .integer(2...100_000), default: "1000", summary: "of one group"),
+                summary: "replication-partitions: number of partitions, each with three replicas"),
             CommandOption(
-                "groups", .integer(2...1_000_000), default: "10000", summary: "of one member each"),
+                "members", .integer(2...100_000), default: "1000",
+                summary: "groups: members of the large group"),
             CommandOption(
-                "server", .text, placeholder: "PATH", summary: "the dmq to measure [beside this program]"),
+                "groups", .integer(2...1_000_000), default: "10000",
+                summary: "groups: number of groups with one member"),
+            CommandOption(
+                "server", .text, placeholder: "PATH",
+                summary: "the dmq executable to measure [next to dmq-bench]"),
             CommandOption(
                 "set", .text, placeholder: "KEY=VALUE", repeats: true, summary: "a setting for dmq server"),
         ] + SuiteOptions.commandOptions

@@ -10,19 +10,20 @@ struct TLSCommand {
     static let name = "tls"
     static let description = CommandDescription(
         name: "dmq-bench tls",
-        summary: "Measures dmq server with TLS beside plain text, and counts handshakes.",
+        summary: "Compares dmq server with and without TLS, and measures the rate of handshakes.",
         options: [
-            CommandOption("duration", .duration, default: "5s", summary: "of each measurement"),
+            CommandOption("duration", .duration, default: "5s", summary: "length of each measurement"),
             CommandOption(
-                "directory", .text, placeholder: "PATH", default: ".", summary: "where the files go"),
+                "directory", .text, placeholder: "PATH", default: ".", summary: "where files are written"),
             CommandOption(
-                "server", .text, placeholder: "PATH", summary: "the dmq to measure [beside this program]"),
-            CommandOption("json", .flag, summary: "print JSON, one object a line"),
+                "server", .text, placeholder: "PATH",
+                summary: "the dmq executable to measure [next to dmq-bench]"),
+            CommandOption("json", .flag, summary: "print JSON, one object per line"),
         ],
         examples: [CommandExample("dmq-bench tls --duration 10s", "longer runs")],
         notes: [
-            "Producer and consumer are dmq's own and run on the same machine. `openssl speed` encrypts in "
-                + "memory with one thread and the same cipher: no program can send more per core."
+            "Producer and consumer use dmq's client and run on the same machine. The upper limit per core "
+                + "is `openssl speed`, which encrypts in memory with one thread and the same cipher."
         ])
 
     private static let handshakeThreads = 4

@@ -17,11 +17,14 @@ struct ClientCommand {
         options: ClusterAccess.options + [
             CommandOption(
                 "loop", .choice(Loop.allCases.map(\.rawValue)), default: "produce",
-                summary: "write, or read copies, batches in place, or copies in a group"),
-            CommandOption("topic", .text, default: "dmq-bench", summary: "the topic"),
-            CommandOption("records", .integer(1...1_000_000_000), default: "1000000", summary: "how many"),
-            CommandOption("record-bytes", .integer(1...1_000_000), default: "100", summary: "of each value"),
-            CommandOption("batch-bytes", .integer(1...1_000_000), default: "16384", summary: "of each batch"),
+                summary: "produce, or consume: copied records, batches in place, or records in a group"),
+            CommandOption("topic", .text, default: "dmq-bench", summary: "topic to write or read"),
+            CommandOption(
+                "records", .integer(1...1_000_000_000), default: "1000000", summary: "number of records"),
+            CommandOption(
+                "record-bytes", .integer(1...1_000_000), default: "100", summary: "size of a record's value"),
+            CommandOption(
+                "batch-bytes", .integer(1...1_000_000), default: "16384", summary: "size of a batch"),
         ])
 
     private let client: Client

@@ -6,13 +6,13 @@ enum ClusterAccess {
     static let options = [
         CommandOption(
             "bootstrap", short: "b", .text, placeholder: "HOST:PORT,...", default: "127.0.0.1:9092",
-            summary: "brokers to begin with"),
+            summary: "bootstrap servers"),
         CommandOption(
             "config", aliases: ["command-config"], .text, placeholder: "FILE",
-            summary: "properties of a Kafka client, with the user and the password"),
+            summary: "file with Kafka client properties, such as user and password"),
         CommandOption(
             "client-property", short: "X", .text, placeholder: "NAME=VALUE", repeats: true,
-            summary: "one of them, such as sasl.mechanism=PLAIN"),
+            summary: "a client property, such as sasl.mechanism=PLAIN"),
     ]
 
     static func configuration(_ command: ParsedCommand) throws(ClientError) -> ClientConfiguration {

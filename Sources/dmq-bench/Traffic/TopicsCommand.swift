@@ -9,17 +9,19 @@ struct TopicsCommand {
     static let name = "topics"
     static let description = CommandDescription(
         name: "dmq-bench topics",
-        summary: "Makes topics and changes settings: how long the controller takes to commit them.",
+        summary: "Measures how fast a cluster's controller creates topics and changes settings.",
         options: ClusterAccess.options + [
             CommandOption(
-                "count", .integer(1...1_000_000), default: "500", summary: "of each kind of change"),
+                "count", .integer(1...1_000_000), default: "500", summary: "number of changes per measurement"
+            ),
             CommandOption(
-                "at-once", .integer(1...1000), default: "50", summary: "changes under way where many are"),
-            CommandOption("json", .flag, summary: "print JSON, one object a line"),
+                "at-once", .integer(1...1000), default: "50",
+                summary: "changes in flight in the concurrent measurement"),
+            CommandOption("json", .flag, summary: "print JSON, one object per line"),
         ],
-        examples: [CommandExample("dmq-bench topics -b 127.0.0.1:19092", "of a cluster that dmq up runs")],
+        examples: [CommandExample("dmq-bench topics -b 127.0.0.1:19092", "measure a cluster of dmq up")],
         notes: [
-            "Any cluster that speaks Kafka's protocol can be measured. The topics are deleted in the end."
+            "Works with any cluster that serves the Kafka protocol. The topics are deleted at the end."
         ])
 
     private let count: Int
