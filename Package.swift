@@ -58,7 +58,7 @@ func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 /// modules, and optimizing the suites too would take longer than running them.
 let unoptimizedSuites: Set = [
     "AdminHTTPTests", "BaseTests", "BrokerTests", "ClusterMetadataTests", "CommandTests",
-    "CompatibilityTests", "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests",
+    "DMQClientTests", "ReplicationTests", "SecurityTests", "SettingsTests",
 ]
 
 func tests(
@@ -278,9 +278,7 @@ let package = Package(
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
                 "DMQClient", "EmbeddedBroker",
             ]),
-        tests(
-            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
-            exclude: ["clients"]),
+        tests("AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "AdminHTTP"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
@@ -300,8 +298,6 @@ let package = Package(
                 "LogStorage", "Settings", "dmq",
                 "dmq-dump-log", "dmq-bench", "DMQClient",
             ]),
-        tests(
-            "CompatibilityTests", ["DMQClient", "EmbeddedBroker", "dmq"], exclude: ["clients", "Released"]),
         tests("TidyTests", ["Base"]),
     ],
     swiftLanguageModes: [.v6]

@@ -7,7 +7,7 @@ import Testing
 @testable import Broker
 
 struct TelemetryTests {
-    /// These tests give it nothing to export; `clients/telemetry.py` has a collector.
+    /// These tests give it nothing to export; `SystemTests/scripts/telemetry.py` has a collector.
     private func nodeWithCollector(sampleRatio: String = "0") throws -> TestNode {
         try TestNode([
             ("dmq.otlp.endpoint", "http://127.0.0.1:0"), ("dmq.otlp.metrics.interval.ms", "0"),

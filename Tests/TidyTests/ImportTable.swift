@@ -208,10 +208,8 @@ let moduleRules: [ModuleRule] = [
         ],
         system: testing),
     ModuleRule(
-        "CompatibilityTests", level: testLevel, ["DMQClient", "EmbeddedBroker", "dmq"], system: testing),
-    ModuleRule(
         "AdminHTTPTests", level: testLevel,
-        ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+        ["Base", "TextFormats", "RecordFormat", "AdminHTTP"],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, ["Base"], system: testing),
 ]

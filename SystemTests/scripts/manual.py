@@ -14,14 +14,14 @@ import argparse
 import os
 import re
 import signal
-import socket
 import subprocess
 import sys
 import threading
 
 import kill
+from ports import reserve
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../..")
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
 
 FUNCTIONS = r"""
 set -e
@@ -174,13 +174,8 @@ def free_ports():
     """Six ports in a row."""
     while True:
         ports = range(kill.free_port(), 2 ** 16)[:6]
-        try:
-            for port in ports:
-                with socket.socket() as free:
-                    free.bind(("127.0.0.1", port))
+        if all(reserve(port) for port in ports[1:]):
             return ports
-        except OSError:
-            continue
 
 
 def main():

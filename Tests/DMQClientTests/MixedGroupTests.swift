@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// Groups with members of several libraries: this package's client in the process of the test, librdkafka and
-/// kafka-python in processes of their own (`clients/groups.py`).
+/// kafka-python in processes of their own (`SystemTests/scripts/groups.py`).
 @Suite("Groups with the Swift client", .serialized)
 struct MixedGroupTests {
     enum Kind: String, CaseIterable {
@@ -91,10 +91,19 @@ struct MixedGroupTests {
     private func start(_ library: String, _ kind: Kind, _ address: String, _ readings: Readings) throws
         -> Process
     {
-        let process = try ClientScript(name: "groups.py").process([
+        let root = URL(fileURLWithPath: #filePath)
+            .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        let python = root.appendingPathComponent(".build/python/bin/python")
+        try #require(
+            FileManager.default.isExecutableFile(atPath: python.path),
+            "the Python environment is missing: run tools/python-environment, then the tests again")
+        let process = Process()
+        process.executableURL = python
+        process.arguments = [
+            "-B", root.appendingPathComponent("SystemTests/scripts/groups.py").path,
             "--member", library, "--bootstrap", address, "--strategy",
             kind == .cooperative ? "cooperative" : "eager", "--instance", "",
-        ])
+        ]
         let pipe = Pipe()
         process.standardOutput = pipe
         process.standardError = FileHandle.nullDevice

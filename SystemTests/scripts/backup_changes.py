@@ -11,10 +11,10 @@ import re
 import shutil
 import signal
 import stat
-import subprocess
 import sys
 
 import confluent_kafka
+
 from backup import dmq as run_dmq
 from backup import interrupt, producer
 from checks import confluent_admin_client, create, eventually
@@ -34,7 +34,6 @@ class Site:
             Broker(program, f"{folder}/{name}", [f"log.cleaner.backoff.ms={pause}", "quota.window.num=2"])
             for name, pause in (("source", 100), ("target", 3_600_000)))
         for broker in (self.source, self.target):
-            broker.log = subprocess.DEVNULL
             broker.start()
 
     def dmq(self, *words, **options):
@@ -55,7 +54,10 @@ class Site:
         assert client.flush(PATIENCE_SECONDS) == 0
 
     def trim(self, topic, offset):
-        admin, place = confluent_admin_client(self.source.bootstrap), confluent_kafka.TopicPartition(topic, 0, offset)
+        admin, place = (
+            confluent_admin_client(self.source.bootstrap),
+            confluent_kafka.TopicPartition(topic, 0, offset),
+        )
         admin.delete_records([place])[place].result(PATIENCE_SECONDS)
 
     def delete(self, broker, topic):
@@ -96,8 +98,13 @@ def earlier_file(output):
 
 def create_compacted(site, topic, tombstone_ms):
     create(
-        site.source.bootstrap, topic, cleanup_policy="compact", delete_retention_ms=tombstone_ms, segment_ms=50,
-        min_cleanable_dirty_ratio=0.01)
+        site.source.bootstrap,
+        topic,
+        cleanup_policy="compact",
+        delete_retention_ms=tombstone_ms,
+        segment_ms=50,
+        min_cleanable_dirty_ratio=0.01,
+    )
 
 
 def compaction(site):
@@ -128,7 +135,7 @@ def compaction(site):
 
 
 def slow_compacted_copy(site):
-    """Copying takes longer than tombstones last, so one may have been removed before the copy came to it."""
+    """Copying takes longer than tombstones last, so one may be removed before the copy comes to it."""
     create_compacted(site, "accounts", 0)
     for number in range(4):
         site.write("accounts", os.urandom(700_000), key=f"large {number}")
@@ -316,7 +323,15 @@ def restore_part(site):
         return is_known and bool(records(site.target, "events"))
 
     site.on_target("quota", "set", "--client", "slow", "producer_byte_rate=100000")
-    words = [site.program, "restore", site.backup, "--bootstrap", site.target.bootstrap, "--client-id", "slow"]
+    words = [
+        site.program,
+        "restore",
+        site.backup,
+        "--bootstrap",
+        site.target.bootstrap,
+        "--client-id",
+        "slow",
+    ]
     interrupt(words, signal.SIGKILL, has_records)
 
 

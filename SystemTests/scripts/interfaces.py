@@ -5,7 +5,7 @@
 
 PROGRAMS is the directory with the built programs, HOST:PORT a broker of that build.
 
-EarlierReleaseTests.swift calls it; docs/testing.md tells how a release is added. Additions are no difference.
+test_earlier_releases.py calls it; docs/testing.md tells how a release is added. Additions are no difference.
 """
 
 import json

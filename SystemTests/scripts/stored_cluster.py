@@ -1,12 +1,13 @@
 """A replicated cluster that a release of dmq stored, and the backup that the release made of it.
 
-    stored_cluster.py record DMQ SCRATCH RELEASE     writes cluster.tar.zst and cluster.json into the folder RELEASE
-    stored_cluster.py compare DMQ SCRATCH RELEASE    opens a copy, restores and continues the backup, prints differences
+    stored_cluster.py record DMQ SCRATCH RELEASE     writes cluster.tar.zst and cluster.json into RELEASE
+    stored_cluster.py compare DMQ SCRATCH RELEASE    opens a copy, restores and continues the backup, and
+                                                     prints differences
 
-SCRATCH is an empty directory. The three nodes are killed after a change of leaders. They have replicated transactions,
-a user, access control entries, a quota and a group.
+SCRATCH is an empty directory. The three nodes are killed after a change of leaders. They have replicated
+transactions, a user, access control entries, a quota and a group.
 
-EarlierReleaseTests.swift calls it; docs/testing.md tells how a release is added.
+test_earlier_releases.py calls it; docs/testing.md tells how a release is added.
 """
 
 import atexit
@@ -18,9 +19,10 @@ import sys
 import time
 
 import confluent_kafka
+from confluent_kafka import TopicPartition
+
 from brokers import CALM_QUORUM
 from checks import confluent_admin_client
-from confluent_kafka import TopicPartition
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
 
@@ -76,10 +78,16 @@ class Nodes:
         own = [self.ports[number - 1] for number in numbers]
         wait_until(f"the ports {own} are free", lambda: all(is_free(port) for port in own))
         voters = ",".join(f"{place + 1}@127.0.0.1:{port}" for place, port in enumerate(self.ports))
-        for number, port in zip(numbers, own):
-            listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{self.sasl_ports[number - 1]}"
+        for number, port in zip(numbers, own, strict=True):
+            sasl_port = self.sasl_ports[number - 1]
+            listeners = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{sasl_port}"
             command = [self.program, "server", "--data-dir", f"{self.directory}/{number}"]
-            for setting in (f"node.id={number}", f"listeners={listeners}", f"controller.quorum.voters={voters}", *SETTINGS):
+            for setting in (
+                f"node.id={number}",
+                f"listeners={listeners}",
+                f"controller.quorum.voters={voters}",
+                *SETTINGS,
+            ):
                 command += ["--set", setting]
             with open(f"{self.directory}.{number}.log", "ab") as log:
                 self.processes[number] = subprocess.Popen(command, stdout=log, stderr=log)
@@ -109,7 +117,9 @@ class Nodes:
 
     def dmq(self, *words, text=None):
         done = self.run(*words, text=text)
-        assert done.returncode == 0, f"dmq {' '.join(words)}: status {done.returncode}\n{done.stdout}{done.stderr}"
+        assert done.returncode == 0, (
+            f"dmq {' '.join(words)}: status {done.returncode}\n{done.stdout}{done.stderr}"
+        )
         return done.stdout
 
 
@@ -151,13 +161,16 @@ def read_records(bootstrap, **login):
 
 
 def read_group(nodes):
-    admin, request = confluent_admin_client(nodes.bootstrap), [confluent_kafka.ConsumerGroupTopicPartitions(GROUP)]
+    admin, request = (
+        confluent_admin_client(nodes.bootstrap),
+        [confluent_kafka.ConsumerGroupTopicPartitions(GROUP)],
+    )
     group = admin.list_consumer_group_offsets(request)[GROUP].result(PATIENCE_SECONDS)
     return sorted([place.partition, place.offset] for place in group.topic_partitions)
 
 
 def read_list(nodes, name, like=None):
-    """The objects that `dmq NAME list` prints; only with the fields of `like`, because later releases add some."""
+    """The objects that `dmq NAME list` prints, with the fields of `like` only: later releases add some."""
     rows = [json.loads(line) for line in nodes.dmq(name, "list", "--json").splitlines()]
     if like:
         rows = [{field: row.get(field) for field in like[0]} for row in rows]
@@ -190,9 +203,13 @@ def record(program, scratch, release):
     write_transactions(nodes, range(5, 10))
     nodes.start(1)
     write_transactions(nodes, range(10, 15))
-    consumer = confluent_kafka.Consumer({"bootstrap.servers": nodes.bootstrap, "group.id": GROUP, "log_level": 0})
+    consumer = confluent_kafka.Consumer(
+        {"bootstrap.servers": nodes.bootstrap, "group.id": GROUP, "log_level": 0}
+    )
     consumer.commit(
-        offsets=[TopicPartition(TOPIC, partition, 10 + 2 * partition) for partition in PARTITIONS], asynchronous=False)
+        offsets=[TopicPartition(TOPIC, partition, 10 + 2 * partition) for partition in PARTITIONS],
+        asynchronous=False,
+    )
     consumer.close()
     wait_for_markers(nodes, 14)
     content = read(nodes, {})

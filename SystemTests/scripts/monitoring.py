@@ -21,7 +21,7 @@ from brokers import Cluster, wait_for
 from kill import PATIENCE_SECONDS, free_port
 from replicas import online_count
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 TOPICS = {"orders": 1, "payments": 2}
 # What $__rate_interval stands for, and the time between two scrapes.
 RATE_INTERVAL, SCRAPE_INTERVAL = "5s", "1s"

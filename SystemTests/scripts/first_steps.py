@@ -9,7 +9,7 @@ import subprocess
 
 import kill
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../docs/security.md")
+PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/security.md")
 
 CHECKS = """
 trap 'kill %1; wait %1' EXIT

@@ -67,19 +67,32 @@ def kernel_tls(program, directory):
     """No keys go to the kernel, even if the system's configuration of OpenSSL asks for it."""
     folder = make_certificates(program, directory / "certificates")
     (directory / "openssl.cnf").write_text(KERNEL_TLS_CONFIGURATION)
-    lines = [line for line in (folder / "node.properties").read_text().splitlines() if line.startswith("ssl.")]
+    lines = [
+        line for line in (folder / "node.properties").read_text().splitlines() if line.startswith("ssl.")
+    ]
     broker = start(
         program, directory, lambda broker: [f"listeners=SSL://{broker.bootstrap}", *lines],
         {"OPENSSL_CONF": directory / "openssl.cnf"})
     subprocess.run(
-        ["kcat", "-L", "-m", str(PATIENCE_SECONDS), "-b", broker.bootstrap, "-F", folder / "librdkafka.properties"],
-        check=True, capture_output=True)
+        [
+            "kcat",
+            "-L",
+            "-m",
+            str(PATIENCE_SECONDS),
+            "-b",
+            broker.bootstrap,
+            "-F",
+            folder / "librdkafka.properties",
+        ],
+        check=True,
+        capture_output=True,
+    )
     assert broker.stop() == 0
     assert not (directory / "keys-for-the-kernel").exists(), "the broker has tried to use kernel TLS"
 
 
 def truststore(program, directory):
-    """An issuer with a certificate of one of the system's authorities is trusted only without a truststore."""
+    """An issuer certified by one of the system's authorities is trusted only without a truststore."""
     public = make_certificates(program, directory / "public")
     private = make_certificates(program, directory / "private")
     (directory / "system").mkdir()

@@ -20,6 +20,7 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import access
+from ports import reserve
 
 PARTITIONS = 3
 PATIENCE_SECONDS = 120
@@ -33,13 +34,10 @@ def free_port():
     with open("/proc/sys/net/ipv4/ip_local_port_range") as bounds:
         first = int(bounds.read().split()[0])
     while True:
-        port = random.SystemRandom().randrange(10_000, first)
-        with socket.socket() as free:
-            try:
-                free.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
+        # Tests/CommandTests may run at the same time, and uses ports from 20,000 without reserving them.
+        port = random.SystemRandom().randrange(10_000, min(first, 19_990))
+        if reserve(port):
+            return port
 
 
 class Broker:

@@ -1,4 +1,6 @@
-"""Sends extreme values for every number that the OpenAPI document names: extreme_numbers.py numbers --address ...
+"""Sends extreme values for every number that the OpenAPI document names.
+
+    extreme_numbers.py numbers --address HOST:PORT
 
 The topic has records with extreme timestamps, and the group extreme offsets. Any status is acceptable; the
 server must answer.
@@ -78,7 +80,11 @@ class Values:
     def choices(self, schema):
         if "$ref" in schema:
             return self.choices(self.schemas[schema["$ref"].split("/")[-1]])
-        return [one for choice in schema["anyOf"] for one in self.choices(choice)] if "anyOf" in schema else [schema]
+        return (
+            [one for choice in schema["anyOf"] for one in self.choices(choice)]
+            if "anyOf" in schema
+            else [schema]
+        )
 
     def ordinary(self, name, schema):
         """One value, or one for each case of the enumerations in it."""
@@ -111,7 +117,11 @@ class Values:
 def requests(values, template, operation):
     """Paths with their queries, and bodies."""
     parameters = {one["name"]: one for one in operation.get("parameters", [])}
-    given = {name: values.ordinary(name, one["schema"])[0] for name, one in parameters.items() if one.get("required")}
+    given = {
+        name: values.ordinary(name, one["schema"])[0]
+        for name, one in parameters.items()
+        if one.get("required")
+    }
     schema = operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema")
     body = values.ordinary("", schema)[0] if schema else None
 
@@ -124,7 +134,9 @@ def requests(values, template, operation):
         extremes = list(values.extreme(name, parameter["schema"]))
         if parameter["in"] == "query" and not extremes:
             # Cursors are text that consists of numbers.
-            extremes = [f"{left}{mark}{right}" for mark in ":-" for left in (0, LONGS[1]) for right in (0, *LONGS)]
+            extremes = [
+                f"{left}{mark}{right}" for mark in ":-" for left in (0, LONGS[1]) for right in (0, *LONGS)
+            ]
         for value in extremes:
             yield path({**given, name: value}), body
     for value in values.extreme("", schema or {}):
@@ -146,7 +158,9 @@ def numbers(client):
         for template in (template for template in paths if method in paths[template]):
             for path, body in requests(values, template, paths[template][method]):
                 try:
-                    client.connection.request(method.upper(), path, None if body is None else json.dumps(body))
+                    client.connection.request(
+                        method.upper(), path, None if body is None else json.dumps(body)
+                    )
                     client.connection.getresponse().read()
                 except (OSError, http.client.HTTPException) as error:
                     raise AssertionError(f"no answer to {method.upper()} {path} {body}") from error

@@ -1,0 +1,58 @@
+"""The option --dmq, the fixture `system`, the order of tests, and logs in the reports of failures."""
+
+import json
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+from harness import RELEASED, ROOT, System
+from scripts.ports import reserve
+
+
+def pytest_addoption(parser):
+    parser.addoption("--dmq", type=Path, default=ROOT / ".build/release/dmq", help="the program to test")
+
+
+def pytest_configure(config):
+    # A shell starts background jobs with SIGINT ignored. Programs that tests interrupt would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    if hasattr(config, "workerinput") or config.option.collectonly:
+        return
+    if not os.access(config.option.dmq, os.X_OK) and not config.option.help:
+        raise pytest.UsageError(f"there is no program {config.option.dmq}: build it, or name one with --dmq")
+    # A stored cluster needs the ports that it had. If one is in use now, its test waits for it.
+    for file in RELEASED.glob("*/cluster.json"):
+        for port in json.loads(file.read_text())["ports"]:
+            reserve(port)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    """Starts the longest tests first."""
+
+    def seconds(item):
+        marker = item.get_closest_marker("seconds")
+        return marker.args[0] if marker else 0
+
+    items.sort(key=seconds, reverse=True)
+    # Each worker begins with two consecutive tests. A long one is paired with a short one.
+    workers = getattr(config, "workerinput", {}).get("workercount", 0)
+    for worker in range(min(workers, len(items) // 2)):
+        items.insert(2 * worker + 1, items.pop())
+
+
+@pytest.fixture
+def system(request, tmp_path):
+    system = System(request.config.option.dmq.absolute(), tmp_path)
+    yield system
+    system.close()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    if report.failed and report.when == "call" and "system" in item.funcargs:
+        report.sections += item.funcargs["system"].logs().items()
+    return report

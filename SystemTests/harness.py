@@ -1,0 +1,167 @@
+"""The processes of one test: brokers, scripts and other programs, with their output in the test's folder."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+SCRIPTS = ROOT / "SystemTests/scripts"
+RELEASED = ROOT / "SystemTests/Released"
+
+# These limits only end what hangs. The scripts have shorter time-outs, with better messages.
+PROGRAM_SECONDS = 600
+BROKER_SECONDS = 120
+# Of each log in the report of a failure.
+REPORTED_LINES = 60
+# For scripts that are run again after a crash: librdkafka sometimes crashes while a consumer closes.
+LIBRDKAFKA_ATTEMPTS = 3
+
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+PLAIN_ADMIN = {
+    "listener.name.clients.plain.sasl.jaas.config": (
+        'org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";'
+    )
+}
+
+
+def listener(protocol: str) -> dict[str, str]:
+    """The settings for one listener, CLIENTS, on a free port."""
+    return {"listeners": "CLIENTS://127.0.0.1:0", "listener.security.protocol.map": f"CLIENTS:{protocol}"}
+
+
+@dataclass
+class Finished:
+    # Negative if a signal ended the process.
+    status: int
+    # Standard output and standard error together.
+    output: str
+
+
+class Broker:
+    """A `dmq server` process that accepts connections."""
+
+    def __init__(self, process: subprocess.Popen[bytes], log: Path) -> None:
+        self.process = process
+        deadline = time.monotonic() + BROKER_SECONDS
+        while "data in" not in (text := log.read_text(errors="replace")):
+            assert process.poll() is None, f"the broker ended with status {process.returncode} at its start"
+            assert time.monotonic() < deadline, "the broker does not print its addresses"
+            time.sleep(0.01)
+        banner = [line for line in text.partition("data in")[0].splitlines() if " level=" not in line]
+        self.addresses: list[str] = re.findall(r"127\.0\.0\.1:\d+", "\n".join(banner))
+        self.address = self.addresses[0]
+
+    def wait(self) -> int:
+        """Returns the exit status."""
+        return self.process.wait(BROKER_SECONDS)
+
+    def stop(self) -> int:
+        """Stops the broker in order, and returns its exit status."""
+        self.process.terminate()
+        return self.wait()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.wait()
+
+
+class System:
+    """Starts the processes of one test. `close` ends them, and all processes that they have started."""
+
+    def __init__(self, dmq: Path, folder: Path) -> None:
+        self.dmq = dmq
+        self.folder = folder
+        self._processes: list[subprocess.Popen[bytes]] = []
+        self._path_count = 0
+
+    def new_path(self, name: str) -> Path:
+        """A path in the test's folder that does not exist yet."""
+        self._path_count += 1
+        return self.folder / f"{self._path_count}-{name}"
+
+    def broker(self, settings: Mapping[str, str] | None = None, data: Path | None = None) -> Broker:
+        """Starts a broker. Without `listeners` in the settings it has a PLAINTEXT listener on a free port."""
+        settings = settings or {}
+        command: list[object] = [self.dmq, "server", "--data-dir", data or self.new_path("data")]
+        if "listeners" not in settings:
+            command += ["--listen", "127.0.0.1:0"]
+        for key, value in settings.items():
+            command += ["--set", f"{key}={value}"]
+        log = self.new_path("broker.log")
+        return Broker(self._start(command, log), log)
+
+    def run(self, *command: object, seconds: float = PROGRAM_SECONDS) -> Finished:
+        """Runs a program, and prints its output, which pytest shows if the test fails."""
+        file = self.new_path("output.txt")
+        process = self._start(list(command), file)
+        try:
+            process.wait(seconds)
+        finally:
+            self._end(process)
+            output = file.read_text(errors="replace")
+            print("$", *command)
+            print("\n".join(line[:2000] for line in output.splitlines()))
+        return Finished(process.returncode, output)
+
+    def try_script(self, name: str, *arguments: object, seconds: float = PROGRAM_SECONDS) -> Finished:
+        return self.run(sys.executable, "-B", SCRIPTS / name, *arguments, seconds=seconds)
+
+    def script(self, name: str, *arguments: object, seconds: float = PROGRAM_SECONDS) -> str:
+        """Runs a script that must succeed, and returns its output."""
+        return self._expect_success(name, self.try_script(name, *arguments, seconds=seconds))
+
+    def scenario(self, name: str, *arguments: object, attempts: int = 1) -> None:
+        """Runs a script that starts its own brokers. A further attempt follows only if a signal ended it."""
+        for _ in range(attempts):
+            directory = self.new_path("nodes")
+            finished = self.try_script(name, *arguments, "--program", self.dmq, "--directory", directory)
+            if finished.status >= 0:
+                break
+        self._expect_success(name, finished)
+
+    def logs(self) -> dict[str, str]:
+        """The last lines of each log that a broker or a script has written, by its path."""
+        # Segments end with .log too, but their names are numbers.
+        files = [file for file in self.folder.rglob("*.log") if not re.fullmatch(r"[\d.]+", file.stem)]
+        return {
+            str(file): "\n".join(file.read_text(errors="replace").splitlines()[-REPORTED_LINES:])
+            for file in sorted(files)
+        }
+
+    def close(self) -> None:
+        for process in list(self._processes):
+            self._end(process)
+
+    def _start(self, command: list[object], output: Path) -> subprocess.Popen[bytes]:
+        with output.open("wb") as file:
+            process = subprocess.Popen(
+                [str(word) for word in command],
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=file,
+                # Buffered output would be lost if a script hangs or crashes.
+                env={**os.environ, "PYTHONUNBUFFERED": "1"},
+                process_group=0,
+            )
+        self._processes.append(process)
+        return process
+
+    def _end(self, process: subprocess.Popen[bytes]) -> None:
+        """Kills the whole process group, because a script that crashes leaves its brokers running."""
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+        self._processes.remove(process)
+
+    @staticmethod
+    def _expect_success(name: str, finished: Finished) -> str:
+        lines = [line[:400] for line in finished.output.splitlines() if " level=" not in line]
+        assert finished.status == 0, "\n".join([f"{name} ended with status {finished.status}", *lines[-12:]])
+        return finished.output

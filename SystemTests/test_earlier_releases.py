@@ -1,0 +1,134 @@
+"""Compares this build with releases: the data and backups that they stored, and the commands, options,
+settings, REST fields, metrics and Swift declarations that programs may use.
+
+Released has a folder for each release, named after its commit.
+"""
+
+import os
+import shutil
+
+import pytest
+
+from harness import RELEASED, ROOT
+
+RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
+# The first release had no replication, no backups and no public client.
+LATER_RELEASES = [release for release in RELEASES if release != "ff5658d"]
+ENDS = ["clean", "killed"]
+# tools/client-interface makes sure that this file lists what the module declares.
+CLIENT_INTERFACE = ROOT / "Sources/DMQClient/PublicInterface.txt"
+# The stored records and offsets are older than the default retention times.
+SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "1000000"}
+
+
+def new_folder(system, name):
+    folder = system.new_path(name)
+    folder.mkdir()
+    return folder
+
+
+def open_data(system, release, end):
+    """Starts a broker on a copy of stored data."""
+    folder = new_folder(system, end)
+    system.script("stored_data.py", "unpack", release / f"{end}.tar.zst", folder)
+    return system.broker(SETTINGS, folder / "data")
+
+
+def expect_complete(system, release, end):
+    broker = open_data(system, release, end)
+    system.script("stored_data.py", "compare", broker.address, release / "expected.json")
+    assert broker.stop() == 0
+
+
+def run_cluster(system, command, release):
+    system.script("stored_cluster.py", command, system.dmq, new_folder(system, "cluster"), release)
+
+
+@pytest.mark.parametrize("end", ENDS)
+@pytest.mark.parametrize("release", RELEASES)
+def test_data_of_a_release_opens_completely(system, release, end):
+    expect_complete(system, RELEASED / release, end)
+
+
+@pytest.mark.parametrize("release", LATER_RELEASES)
+def test_the_killed_cluster_of_a_release_opens_and_its_backup_is_restored_and_continued(system, release):
+    run_cluster(system, "compare", RELEASED / release)
+
+
+@pytest.mark.parametrize("release", LATER_RELEASES)
+def test_public_declarations_of_the_client_of_a_release_exist(release):
+    released = set((RELEASED / release / "client-interface.txt").read_text().splitlines()) - {""}
+    current = set(CLIENT_INTERFACE.read_text().splitlines())
+    assert released
+    assert sorted(released - current) == []
+    # A further case breaks every exhaustive switch over the enum.
+    enums = {line.partition(": enum ")[0] for line in released if ": enum " in line}
+    cases = [line for line in current - released if ": case " in line]
+    assert sorted(line for line in cases if line.partition(": case ")[0].rpartition(".")[0] in enums) == []
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_commands_options_settings_rest_fields_and_metrics_of_a_release_exist(system, release):
+    broker = system.broker()
+    listed = RELEASED / release / "interfaces.json"
+    system.script("interfaces.py", "compare", system.dmq.parent, broker.address, listed)
+    assert broker.stop() == 0
+
+
+def test_lost_records_changed_offsets_and_missing_options_are_reported(system):
+    release = RELEASED / "ff5658d"
+
+    def altered(name, replacements):
+        text = (release / name).read_text()
+        for old, new in replacements.items():
+            assert old in text, f"{name} has no {old}"
+            text = text.replace(old, new, 1)
+        file = system.new_path(name)
+        file.write_text(text)
+        return file
+
+    broker = open_data(system, release, "clean")
+    changes = {'"plain-none-0": 10': '"plain-none-0": 11', "[[0, 1700000000000, ": "[[0, 1700000000001, "}
+    data = system.try_script("stored_data.py", "compare", broker.address, altered("expected.json", changes))
+    assert data.status != 0
+    assert "/plain-none-0: 10 instead of 11" in data.output
+    assert "/plain-gzip-0: 1 of 20 missing" in data.output
+    listed = altered("interfaces.json", {'"--dry-run"': '"--dry-walk"'})
+    offers = system.try_script("interfaces.py", "compare", system.dmq.parent, broker.address, listed)
+    assert offers.status != 0
+    assert "broker drain/--dry-walk" in offers.output
+    assert broker.stop() == 0
+
+
+def record_data(system, release):
+    # Compaction and the checkpoint of log start offsets must happen before the kill.
+    early = {
+        "log.cleaner.backoff.ms": "200",
+        "log.flush.start.offset.checkpoint.interval.ms": "100",
+        "group.initial.rebalance.delay.ms": "0",
+    }
+    data = system.folder / "data"
+    writer = system.broker({**SETTINGS, **early}, data)
+    system.script("stored_data.py", "write", writer.address)
+    writer.kill()
+    system.script("stored_data.py", "pack", data, release / "killed.tar.zst")
+    reader = system.broker(SETTINGS, data)
+    system.script("stored_data.py", "read", reader.address, release / "expected.json")
+    assert reader.stop() == 0
+    system.script("stored_data.py", "pack", data, release / "clean.tar.zst")
+
+
+def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
+    """DMQ_RECORD_RELEASE=NAME keeps the recorded files as Released/NAME."""
+    release = new_folder(system, "release")
+    record_data(system, release)
+    broker = system.broker()
+    system.script("interfaces.py", "read", system.dmq.parent, broker.address, release / "interfaces.json")
+    assert broker.stop() == 0
+    run_cluster(system, "record", release)
+    shutil.copy(CLIENT_INTERFACE, release / "client-interface.txt")
+    for end in ENDS:
+        expect_complete(system, release, end)
+    run_cluster(system, "compare", release)
+    if name := os.environ.get("DMQ_RECORD_RELEASE"):
+        shutil.copytree(release, RELEASED / name)
