@@ -18,6 +18,8 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     # A shell starts background jobs with SIGINT ignored. Programs that tests interrupt would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # Without a handler the fixtures would not end their brokers.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     if hasattr(config, "workerinput") or config.option.collectonly:
         return
     if not os.access(config.option.dmq, os.X_OK) and not config.option.help:

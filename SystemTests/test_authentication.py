@@ -27,6 +27,7 @@ def test_all_cases_of_the_scripts_are_run(system):
 
 @pytest.mark.parametrize("mechanism", MECHANISMS)
 @pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.seconds(5)
 def test_a_client_is_served_with_its_password_and_reports_a_wrong_one(system, client, mechanism):
     broker = system.broker(
         {**listener("SASL_PLAINTEXT"), **PLAIN_ADMIN, "sasl.enabled.mechanisms": ",".join(MECHANISMS)}
@@ -36,11 +37,13 @@ def test_a_client_is_served_with_its_password_and_reports_a_wrong_one(system, cl
 
 
 @pytest.mark.parametrize("case", TOKEN_CASES)
+@pytest.mark.seconds(15)
 def test_tokens_are_accepted_or_refused_with_a_reason(system, case):
     system.scenario("tokens.py", case)
 
 
 @pytest.mark.parametrize("case", USER_CASES)
+@pytest.mark.seconds(15)
 def test_users_have_quotas_new_passwords_delegation_tokens_and_an_audit_log(system, case):
     system.scenario("users.py", case)
 

@@ -12,6 +12,7 @@ CHANGES = [
 ]  # fmt: skip
 
 
+@pytest.mark.seconds(40)
 def test_an_interrupted_backup_and_restoration_end_with_the_same_records_and_positions(system):
     settings = {**AUTHORIZER, "quota.window.num": "2", "super.users": "User:ANONYMOUS"}
     # Compaction must happen before the backup.
@@ -23,5 +24,6 @@ def test_an_interrupted_backup_and_restoration_end_with_the_same_records_and_pos
 
 
 @pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.seconds(5)
 def test_a_restored_topic_is_that_of_the_last_backup_and_losses_are_reported(system, change):
     system.script("backup_changes.py", change, system.dmq, system.new_path("site"))

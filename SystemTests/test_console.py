@@ -1,14 +1,18 @@
 """The web console in Chromium. tools/system-tests installs the browser for the tests of this file only."""
 
+import pytest
+
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
 
 
+@pytest.mark.seconds(40)
 def test_stuck_records_deletions_and_offset_changes_are_found_in_five_clicks_or_by_keyboard(system):
     broker = system.broker()
     system.script("console.py", "--bootstrap", broker.address)
     assert broker.stop() == 0
 
 
+@pytest.mark.seconds(5)
 def test_a_login_gives_the_permissions_of_the_user(system):
     users = {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "super.users": "User:admin"}
     broker = system.broker({**listener("SASL_PLAINTEXT"), **PLAIN_ADMIN, **AUTHORIZER, **users})
@@ -16,5 +20,6 @@ def test_a_login_gives_the_permissions_of_the_user(system):
     assert broker.stop() == 0
 
 
+@pytest.mark.seconds(40)
 def test_every_page_of_two_brokers_is_shown_and_a_partition_is_moved(system):
     system.scenario("console_pages.py", attempts=LIBRDKAFKA_ATTEMPTS)

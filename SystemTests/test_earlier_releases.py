@@ -12,8 +12,9 @@ import pytest
 from harness import RELEASED, ROOT
 
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
+FIRST_RELEASE = "ff5658d"
 # The first release had no replication, no backups and no public client.
-LATER_RELEASES = [release for release in RELEASES if release != "ff5658d"]
+LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
 ENDS = ["clean", "killed"]
 # tools/client-interface makes sure that this file lists what the module declares.
 CLIENT_INTERFACE = ROOT / "Sources/DMQClient/PublicInterface.txt"
@@ -46,11 +47,13 @@ def run_cluster(system, command, release):
 
 @pytest.mark.parametrize("end", ENDS)
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.seconds(10)
 def test_data_of_a_release_opens_completely(system, release, end):
     expect_complete(system, RELEASED / release, end)
 
 
 @pytest.mark.parametrize("release", LATER_RELEASES)
+@pytest.mark.seconds(15)
 def test_the_killed_cluster_of_a_release_opens_and_its_backup_is_restored_and_continued(system, release):
     run_cluster(system, "compare", RELEASED / release)
 
@@ -67,7 +70,9 @@ def test_public_declarations_of_the_client_of_a_release_exist(release):
     assert sorted(line for line in cases if line.partition(": case ")[0].rpartition(".")[0] in enums) == []
 
 
-@pytest.mark.parametrize("release", RELEASES)
+# The lists of later releases contain that of the first.
+@pytest.mark.parametrize("release", [pytest.param(FIRST_RELEASE, marks=pytest.mark.release), *LATER_RELEASES])
+@pytest.mark.seconds(25)
 def test_commands_options_settings_rest_fields_and_metrics_of_a_release_exist(system, release):
     broker = system.broker()
     listed = RELEASED / release / "interfaces.json"
@@ -75,8 +80,10 @@ def test_commands_options_settings_rest_fields_and_metrics_of_a_release_exist(sy
     assert broker.stop() == 0
 
 
+@pytest.mark.release
+@pytest.mark.seconds(25)
 def test_lost_records_changed_offsets_and_missing_options_are_reported(system):
-    release = RELEASED / "ff5658d"
+    release = RELEASED / FIRST_RELEASE
 
     def altered(name, replacements):
         text = (release / name).read_text()
@@ -118,6 +125,8 @@ def record_data(system, release):
     system.script("stored_data.py", "pack", data, release / "clean.tar.zst")
 
 
+@pytest.mark.release
+@pytest.mark.seconds(60)
 def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     """DMQ_RECORD_RELEASE=NAME keeps the recorded files as Released/NAME."""
     release = new_folder(system, "release")

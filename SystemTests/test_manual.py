@@ -1,6 +1,9 @@
 """The commands in docs work as they are printed."""
 
+import pytest
 
+
+@pytest.mark.seconds(10)
 def test_the_commands_of_the_operations_manual_work(system):
     system.scenario("manual.py")
 

@@ -43,6 +43,7 @@ def test_all_clients_of_the_script_are_run(system):
 
 @pytest.mark.parametrize("protocol", ["SSL", "SASL_SSL"])
 @pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.seconds(10)
 def test_a_client_is_served_and_reports_an_invalid_certificate(system, certificates, client, protocol):
     mechanisms = {
         "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
@@ -56,6 +57,7 @@ def test_a_client_is_served_and_reports_an_invalid_certificate(system, certifica
     assert broker.stop() == 0
 
 
+@pytest.mark.seconds(20)
 def test_all_clients_report_an_expired_certificate(system, certificates):
     system.script("tls.py", "--expired", system.dmq, certificates)
 
@@ -103,6 +105,7 @@ def test_the_certificate_of_a_client_is_its_identity_also_over_rest(system, cert
     assert broker.stop() == 0
 
 
+@pytest.mark.seconds(10)
 def test_certificates_are_replaced_under_load_without_a_failed_request(system):
     system.scenario("rotation.py")
 

@@ -143,7 +143,9 @@ def slow_compacted_copy(site):
 
     def is_compacted():
         site.write("accounts", "x", key="small")
-        return len(records(site.source, "accounts")) < 8
+        # The last small records may stay: they are too few bytes for another compaction.
+        keys = [row[1] for row in records(site.source, "accounts")]
+        return keys[-1] not in keys[:3]
 
     eventually("the topic is compacted", is_compacted)
     site.dmq("quota", "set", "--client", "slow", "consumer_byte_rate=1000000")
@@ -186,7 +188,7 @@ def trimming(site):
 
 
 def truncation(site):
-    """The source returns to an earlier state. One log stays shorter than its backup, the other grows past it."""
+    """The source returns to an earlier state. One log stays shorter than its backup, one grows past it."""
     topics, data = ("shorter", "longer"), f"{site.folder}/source"
     for topic in topics:
         create(site.source.bootstrap, topic)
