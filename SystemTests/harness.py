@@ -162,6 +162,9 @@ class System:
 
     @staticmethod
     def _expect_success(name: str, finished: Finished) -> str:
-        lines = [line[:400] for line in finished.output.splitlines() if " level=" not in line]
+        # The message is the script's error, without the logs of brokers and librdkafka around it.
+        lines = [
+            line[:400] for line in finished.output.splitlines() if not re.search(r" level=|^%\d\|", line)
+        ]
         assert finished.status == 0, "\n".join([f"{name} ended with status {finished.status}", *lines[-12:]])
         return finished.output

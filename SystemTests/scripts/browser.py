@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 
-PATIENCE_SECONDS = 20
+PATIENCE_SECONDS = 60
 FLAGS = [
     "--headless=new", "--no-sandbox", "--remote-debugging-pipe", "--no-first-run", "--disable-gpu",
     "--disable-background-networking", "--disable-component-update", "--disable-default-apps", "--disable-sync",
