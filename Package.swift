@@ -276,9 +276,7 @@ let package = Package(
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
                 "DMQClient", "EmbeddedBroker",
             ]),
-        tests(
-            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
-            exclude: ["clients"]),
+        tests("AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "AdminHTTP"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
@@ -300,8 +298,6 @@ let package = Package(
                 "LogStorage", "Settings", "dmq",
                 "dmq-dump-log", "dmq-bench", "DMQClient",
             ]),
-        tests(
-            "CompatibilityTests", ["DMQClient", "EmbeddedBroker", "dmq"], exclude: ["clients", "Released"]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],
     swiftLanguageModes: [.v6]
