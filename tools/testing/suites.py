@@ -36,8 +36,8 @@ _SPECIAL = [
     Suite("ClusterTests", Load.SIMULATES),
     Suite("SimulationTests", Load.SIMULATES),
     Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False),
-    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "openssl", "sqlite3", "valgrind"), uses_python=True),
-    Suite("DMQClientTests", Load.WAITS),
+    Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind")),
+    Suite("DMQClientTests", Load.WAITS, uses_python=True),
     Suite("BrokerTests", Load.WAITS),
     Suite("SystemIOTests", Load.WAITS),
     Suite("TransportTests", Load.WAITS),
@@ -56,7 +56,7 @@ def all_suites() -> list[Suite]:
 
 
 def suites_matching(pattern: str) -> list[Suite]:
-    """The suites to build for a pattern. Its first word names a suite, or begins a type or function of tests."""
+    """The suites to build. The pattern's first word names a suite, or begins the name of a type or test."""
     word = re.search(r"\w+", pattern)
     if word is None:
         return []

@@ -12,7 +12,7 @@ def run_system_tests(report: Report, program: Path, time_limit: float | None) ->
     log, junit = processes.LOGS / "SystemTests.txt", processes.LOGS / "SystemTests.xml"
     junit.unlink(missing_ok=True)
     start = time.monotonic()
-    command: list[str | Path] = ["tools/system-tests", "--dmq", program.resolve(), "--junitxml", junit.resolve()]
+    command: list[str | Path] = ["tools/system-tests", "--dmq", program.resolve(), "--junitxml", junit]
     status = processes.run(command, log, time_limit=time_limit)
     results = read_results(junit) if junit.exists() else []
     if not results or (status != 0 and all(result.failure is None for result in results)):
