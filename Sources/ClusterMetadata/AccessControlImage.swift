@@ -5,7 +5,7 @@ public import Security
 
 /// The access control entries of the cluster (ACLs).
 public struct AccessControlImage: Equatable, Sendable {
-    /// The ACL records by ID, including those from newer releases that this one cannot interpret.
+    /// The ACL records by ID. Includes records that a newer release wrote and this release cannot interpret.
     private var records: [UniqueID: AccessControlEntryRecord] = [:]
     /// The parsed entries, which the authorizer uses to decide about requests.
     public private(set) var list = AccessControlList()
@@ -18,7 +18,8 @@ public struct AccessControlImage: Equatable, Sendable {
         left.records == right.records
     }
 
-    /// The number of entries as text, for the warning that ACLs are not enforced; nil if there are none.
+    /// The number of entries as text, such as "3 access control entries"; nil if there are none. Used in the
+    /// warning that ACLs exist but are not enforced.
     public var summary: String? {
         isEmpty ? nil : count == 1 ? "1 access control entry" : "\(count) access control entries"
     }

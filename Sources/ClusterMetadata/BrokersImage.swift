@@ -24,10 +24,11 @@ public struct BrokerImage: Equatable, Sendable {
     public let id: Int32
     /// The random ID that the broker's process chose at its start.
     public let incarnationID: UniqueID
-    /// The broker epoch: the offset of the registration record. Earlier incarnations have smaller epochs.
+    /// The broker epoch: the offset of the broker's registration record in the metadata log. It increases
+    /// each time the broker restarts and registers again.
     public let epoch: Int64
-    /// The epoch of the broker's latest registration that was ever unfenced. In later epochs the broker has
-    /// been neither a leader nor an in-sync replica.
+    /// The latest broker epoch in which the broker was unfenced at some time. In all later epochs the broker
+    /// has stayed fenced, so it has been neither a leader nor an in-sync replica.
     public private(set) var lastUnfencedEpoch: Int64
     public let endpoints: [NodeEndpoint]
     /// The range of levels that the broker supports, by feature name.
@@ -44,8 +45,8 @@ public struct BrokerImage: Equatable, Sendable {
     /// The broker's cordoned log directories, which accept no new replicas (KIP-1066).
     public internal(set) var cordonedDirectories: [DirectoryID]
 
-    /// The log directory for new replicas if exactly one is not cordoned. Otherwise `.unassigned`, and the
-    /// broker chooses.
+    /// The log directory in which new replicas are placed, if exactly one directory accepts new replicas (is
+    /// not cordoned). Otherwise the value is `.unassigned`, and the broker chooses a directory itself.
     public var defaultDirectory: DirectoryID {
         let open = directories.filter { !cordonedDirectories.contains($0) }
         return open.count == 1 ? open[0] : .unassigned
@@ -54,8 +55,8 @@ public struct BrokerImage: Equatable, Sendable {
     /// Whether the broker may be a leader or an in-sync replica: it is neither fenced nor shutting down.
     public var isActive: Bool { !isFenced && !isInControlledShutdown }
 
-    /// Whether the broker has stayed fenced in all registrations after `epoch`. If so, the log directories
-    /// that it used in `epoch` have received every write that it has acknowledged.
+    /// Whether the broker has stayed fenced in every broker epoch after `epoch`. A fenced broker acknowledges
+    /// no writes, so every write that it has acknowledged was made in `epoch` or earlier.
     public func hasAcknowledgedNothing(after epoch: Int64) -> Bool {
         (lastUnfencedEpoch...self.epoch).contains(epoch)
     }

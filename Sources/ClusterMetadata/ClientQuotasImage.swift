@@ -1,8 +1,8 @@
 internal import Base
 public import KafkaProtocol
 
-/// The entity that a quota applies to: a user, a client ID, both, or an IP address. A nil name means the
-/// default entity.
+/// The entity that a quota applies to: a user, a client ID, a user with a client ID, or an IP address. A part
+/// whose name is nil is a default: it stands for all names that have no quota of their own.
 public struct ClientQuotaEntity: Hashable, Sendable, CustomStringConvertible {
     /// One component of a quota entity: a type and a name.
     public struct Part: Hashable, Sendable {

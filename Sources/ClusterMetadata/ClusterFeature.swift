@@ -1,14 +1,14 @@
 /// The versioned cluster features (KIP-584) that this release knows.
 public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
-    /// Whether voters are identified by node ID (0), or by node ID and directory ID (1; KIP-853). Stored in
-    /// Raft's control records, not in a metadata record.
+    /// Determines how Raft voters are identified: by node ID at level 0, and by node ID and directory ID at
+    /// level 1 (KIP-853). The level is stored in Raft's control records, not in a metadata record.
     case kraftVersion = "kraft.version"
     /// The version that determines which metadata records and fields are written.
     case metadataVersion = "metadata.version"
     /// The transaction protocol of clients. Level 2 bumps the producer epoch with each transaction (KIP-890).
     case transactionVersion = "transaction.version"
-    /// Whether partitions track eligible leader replicas: replicas outside the ISR that have all committed
-    /// records (KIP-966). Needs `MetadataVersion.withEligibleLeaders`.
+    /// Enables eligible leader replicas (KIP-966): replicas that have left the ISR but have all committed
+    /// records, and so may be elected. Needs at least `MetadataVersion.withEligibleLeaders`.
     case eligibleLeaderReplicasVersion = "eligible.leader.replicas.version"
 
     /// The levels of the feature that this release supports. Level 0 means disabled.
@@ -24,19 +24,19 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
     /// The supported levels by feature name, as a broker of this release advertises them.
     public static let supported = Dictionary(uniqueKeysWithValues: allCases.map { ($0.rawValue, $0.levels) })
 
-    /// The lowest metadata version that `level` requires (Kafka's FeatureVersion.dependencies); nil if it has
-    /// no such requirement.
+    /// The lowest metadata version that a cluster needs to use this feature at `level`; nil if any version
+    /// will do. Corresponds to FeatureVersion.dependencies in Kafka.
     public func requiredMetadataVersion(for level: Int16) -> MetadataVersion? {
         self == .eligibleLeaderReplicasVersion && level > 0 ? .withEligibleLeaders : nil
     }
 }
 
-/// The feature levels of a new cluster. A broker refuses to start if it does not know a feature's level, so
-/// these levels determine which releases of Kafka can open the cluster's directories.
+/// The feature levels with which a new cluster is created. The choice determines which Kafka releases can
+/// later take over the cluster's data, because a broker refuses to start with a level that it does not know.
 public enum InitialFeatures: Sendable, CaseIterable {
     /// The default: Kafka 4.0's levels, with eligible leader replicas and transaction version 2.
     case kafka40
-    /// Kafka 3.9's levels, without eligible leader replicas and transaction version 2.
+    /// Kafka 3.9's levels. Neither eligible leader replicas nor transaction version 2 is enabled.
     case kafka39
 
     /// The levels of the enabled features, by feature name.

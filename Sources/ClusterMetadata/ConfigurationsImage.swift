@@ -10,8 +10,8 @@ public enum ConfigurationResourceType: Int8, Hashable, Sendable, CaseIterable {
     case group = 32
 }
 
-/// A resource with a configuration, such as a topic or a broker. A broker's name is its node ID; the empty
-/// name means the default for all brokers.
+/// A resource that has settings, such as a topic or a broker. For a broker, `name` is the node ID. An empty
+/// `name` refers to the defaults for all brokers.
 public struct ConfigurationResource: Hashable, Sendable, CustomStringConvertible {
     public let type: ConfigurationResourceType
     public let name: String
@@ -66,8 +66,9 @@ public struct ConfigurationsImage: Equatable, Sendable {
         return resource
     }
 
-    /// Replaces the Kelvin sign (U+212A) with K in a stored topic name. Earlier releases accepted it as equal
-    /// to K; it is the only character that Unicode treats as equivalent to one allowed in topic names.
+    /// Replaces the Kelvin sign (U+212A) in a stored topic name with the letter K. Unicode treats the two as
+    /// equivalent, so earlier releases could store settings under such a spelling. No other character is
+    /// equivalent to a character that topic names allow.
     private static func topicName(_ stored: String) -> String {
         String(String.UnicodeScalarView(stored.unicodeScalars.map { $0 == "\u{212A}" ? "K" : $0 }))
     }

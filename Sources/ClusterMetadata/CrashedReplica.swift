@@ -1,7 +1,7 @@
 public import RecordFormat
 
-/// The end of a replica's log, ordered by epoch and then by offset. Of two logs, the one with the greater end
-/// has all committed records of the other.
+/// The position at which a replica's log ends. Positions compare by leader epoch, then by offset. Of two
+/// replicas, the one with the greater position has every committed record that the other has.
 public struct LogEnd: Hashable, Comparable, Sendable {
     /// The leader epoch of the last record.
     public let epoch: LeaderEpoch
@@ -17,12 +17,13 @@ public struct LogEnd: Hashable, Comparable, Sendable {
     }
 }
 
-/// An eligible leader replica whose broker has crashed since it was in the ISR. It has all committed records
-/// unless its disk lost synced data, which only a comparison with another replica can reveal.
+/// A replica that is eligible to become leader (KIP-966), but whose broker has crashed since the replica was
+/// last in the ISR. The replica has all committed records, unless its disk has lost synced data. Such a loss
+/// can be detected only by comparing its log with another replica's.
 public struct CrashedReplica: Hashable, Sendable {
     public let nodeID: Int32
-    /// The end of the replica's log. Nil until the broker has reported it, and while the partition has a
-    /// leader.
+    /// Where the replica's log ends, as reported by its broker. Nil if the broker has not reported it yet, or
+    /// if the partition has a leader.
     public var logEnd: LogEnd?
 
     public init(nodeID: Int32, logEnd: LogEnd? = nil) {

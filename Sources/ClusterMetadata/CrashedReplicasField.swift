@@ -1,13 +1,14 @@
 public import KafkaProtocol
 internal import RecordFormat
 
-/// A dmq-specific tagged field in PartitionRecord and PartitionChangeRecord that lists crashed replicas.
-/// Kafka skips it. For each replica it contains, big endian:
+/// A tagged field that dmq adds to PartitionRecord and PartitionChangeRecord, and that Kafka skips. It lists
+/// the partition's eligible leader replicas whose brokers have crashed. Each entry has three big-endian
+/// numbers:
 ///
 ///     bytes  content
-///     4      node ID
-///     4      leader epoch of the last record
-///     8      log end offset; -1: not reported
+///     4      the replica's node ID
+///     4      the leader epoch of the replica's last record
+///     8      the replica's log end offset, or -1 if its broker has not reported it
 public enum CrashedReplicasField {
     private static let tag: UInt32 = 10_000
 

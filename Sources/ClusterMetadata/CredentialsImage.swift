@@ -9,7 +9,8 @@ public struct CredentialsImage: Equatable, Sendable {
     private var scramCredentials: [ScramName: UserScramCredentialRecord] = [:]
     /// The number of credentials with each combination of mechanism, iterations and salt length.
     private var shapes: [ScramShape: Int] = [:]
-    /// The user and mechanism that sort first, the source of `sharedSecret`; nil without credentials.
+    /// The user name and mechanism of the credential that sorts first; nil if there are no credentials.
+    /// `sharedSecret` is taken from this credential.
     private var firstName: ScramName?
 
     private struct ScramName: Hashable, Comparable {
@@ -60,8 +61,9 @@ public struct CredentialsImage: Equatable, Sendable {
         scramCredentials[ScramName(user: user, mechanism: mechanism)]
     }
 
-    /// The most common parameters of SCRAM credentials, for one mechanism or for all. Decoy credentials for
-    /// unknown users copy them, so that a client cannot tell whether a user exists.
+    /// The most common iteration count and salt length among the SCRAM credentials of `mechanism`, or of all
+    /// mechanisms if it is nil. A login by an unknown user is answered with a fake credential that has these
+    /// parameters, so that a client cannot tell whether the user exists.
     public func commonScramShape(_ mechanism: Int8? = nil) -> ScramShape? {
         shapes.filter { mechanism == nil || $0.key.mechanism == mechanism }.max {
             ($0.value, $0.key.iterations, $0.key.saltByteCount, $0.key.mechanism)
@@ -69,12 +71,13 @@ public struct CredentialsImage: Equatable, Sendable {
         }?.key
     }
 
-    /// A secret for deriving decoy credentials: the SCRAM server key of the first user. All nodes know it,
-    /// clients do not, and it rarely changes. Nil if there are no users.
+    /// The secret from which fake SCRAM credentials for unknown users are derived; nil if there are no users.
+    /// It is the server key of the user whose name sorts first. That key is suitable because all nodes know
+    /// it, clients do not, and it rarely changes.
     public var sharedSecret: [UInt8]? { firstName.flatMap { scramCredentials[$0]?.serverKey } }
 
-    /// The number of tokens as text (`1 delegation token`), for the warning that they are not used. Nil if
-    /// there are none.
+    /// The number of delegation tokens as text, such as "1 delegation token"; nil if there are none. Used in
+    /// the warning that tokens exist but are not in use.
     public var summary: String? {
         let count = delegationTokenCount
         return count == 0 ? nil : count == 1 ? "1 delegation token" : "\(count) delegation tokens"
@@ -95,8 +98,9 @@ public struct CredentialsImage: Equatable, Sendable {
         if name == firstName { firstName = scramCredentials.keys.min() }
     }
 
-    /// The credential that a removal record refers to. Earlier releases also accepted a Unicode-equivalent
-    /// spelling of the user name, and a user removed that way must stay removed when the log is replayed.
+    /// Finds the credential that a removal record refers to. If no user has the exact name, a name that
+    /// Unicode treats as equivalent matches too. Earlier releases removed users by such names, and these
+    /// users must not come back when the log is replayed.
     private func removedName(_ record: RemoveUserScramCredentialRecord) -> ScramName? {
         let name = ScramName(user: record.name, mechanism: record.mechanism)
         if scramCredentials[name] != nil { return name }

@@ -29,7 +29,8 @@ public enum MetadataBatch {
     /// The maximum size of a batch, which bounds the memory that a reader needs.
     public static let maximumByteCount = 8 << 20
 
-    /// Encodes metadata records as one batch. A log overwrites the base offset and epoch when it appends it.
+    /// Encodes metadata records as one batch. If the batch is appended to a log, the log overwrites
+    /// `baseOffset` and `leaderEpoch`.
     public static func encode(
         _ records: [MetadataRecord], version: MetadataVersion, timestamp: Timestamp,
         baseOffset: Offset = .zero, leaderEpoch: LeaderEpoch = .none

@@ -1,8 +1,8 @@
 internal import RecordFormat
 
 extension MetadataDelta {
-    /// Computes the difference between two images of one cluster, for a node that loaded a snapshot instead
-    /// of the records in between.
+    /// Computes what changed between two states of the cluster metadata. A node needs this after it has
+    /// loaded a snapshot, because it has not seen the records that led from `before` to `after`.
     public init(from before: MetadataImage, to after: MetadataImage) {
         self.init()
         for topic in before.topics.all where after.topics[topic.id] == nil { noteDeleted(topic) }
@@ -16,7 +16,7 @@ extension MetadataDelta {
         }
         let resources = Set(before.configurations.resources).union(after.configurations.resources)
         for resource in resources where before.configurations[resource] != after.configurations[resource] {
-            // Skip the settings of a deleted topic: they were removed with it, and its deletion is reported.
+            // Do not list the settings of a deleted topic as changed: the delta already lists the deletion.
             if resource.type == .topic, after.topics[resource.name] == nil { continue }
             noteConfiguration(resource)
         }

@@ -1,7 +1,7 @@
 public import RecordFormat
 
-/// Lists what changed between two offsets of the metadata log, so that components need not scan the whole
-/// image. The new values are in the image.
+/// Lists which parts of the cluster metadata changed between two offsets of the metadata log, so that
+/// components need not search for the changes. The new values are in the `MetadataImage`.
 public struct MetadataDelta: Equatable, Sendable {
     /// The changes to a topic that still exists.
     public struct TopicChange: Equatable, Sendable {

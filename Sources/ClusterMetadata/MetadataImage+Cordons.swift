@@ -4,8 +4,9 @@ extension MetadataImage {
     private static let cordonSetting = "cordoned.log.dirs"
     private static let allDirectories = "*"
 
-    /// Whether a broker accepts no new replicas at all: either `cordoned.log.dirs` is `*`, which works in
-    /// every metadata version, or the broker has reported all of its directories as cordoned.
+    /// Whether a broker accepts no new replicas at all. That is so if its setting `cordoned.log.dirs` is `*`,
+    /// or if it has reported all of its log directories as cordoned. The first way works in every metadata
+    /// version.
     public func isCordoned(_ broker: BrokerImage) -> Bool {
         let setting =
             configurations[.broker(broker.id)][Self.cordonSetting]

@@ -40,8 +40,8 @@ public enum MetadataImageError: Error, Hashable, Sendable, CustomStringConvertib
     }
 }
 
-/// The cluster's metadata: the result of applying the records of the metadata log in order. Each lane (event
-/// loop thread) keeps its own copy and applies committed records to it in place.
+/// The cluster's metadata: the result of applying the records of the metadata log in order. Each event loop
+/// thread keeps its own copy, and updates that copy as records are committed.
 public struct MetadataImage: Equatable, Sendable {
     public private(set) var topics = TopicsImage()
     public private(set) var brokers = BrokersImage()
@@ -60,13 +60,14 @@ public struct MetadataImage: Equatable, Sendable {
 
     public init() {}
 
-    /// The cluster's `metadata.version`; `standard` if no record has set it.
+    /// The cluster's `metadata.version`. If no record has set it, the default is that of Kafka 3.9.
     public var metadataVersion: MetadataVersion {
         features[MetadataVersion.featureName].map { MetadataVersion($0) } ?? .standard
     }
 
-    /// Whether Kafka has run this cluster before. Kafka's controllers register themselves since 3.7 and those
-    /// of dmq do not, and dmq creates no cluster with a metadata version below `standard`.
+    /// Whether this cluster was run by Kafka before dmq took it over. Either of two signs shows that. The
+    /// metadata has a controller registration, which Kafka writes since 3.7 and dmq never writes. Or the
+    /// metadata version is older than any with which dmq creates a cluster.
     public var isAdoptedFromKafka: Bool { !controllers.isEmpty || metadataVersion < .standard }
 
     /// Whether no record has been applied.
@@ -183,8 +184,9 @@ public struct MetadataImage: Equatable, Sendable {
 
     // MARK: Conversion to records
 
-    /// Calls `body` with the records that recreate this image from an empty one, in a deterministic order.
-    /// The records come in groups, one for each topic, so that they need not all be in memory at once.
+    /// Produces the records that recreate this image from an empty one, in a deterministic order. `body` is
+    /// called several times, for example once for each topic, so that the records need not all be in memory
+    /// at once.
     public func forEachRecordGroup<Failure: Error>(
         _ body: ([MetadataRecord]) throws(Failure) -> Void
     ) throws(Failure) {

@@ -1,13 +1,13 @@
-// The value of a record of the metadata log (the key is null), as Kafka frames it:
+// The format of a record in the metadata log, the same as in Kafka. The key is null. The value consists of:
 //
-//   field          meaning
-//   frameVersion   unsigned varint, 1
-//   type           unsigned varint: which message follows (MetadataRecordType)
-//   version        unsigned varint: the version of that message
-//   message        flexible encoding, to the end of the value
+//   field          encoding
+//   frameVersion   unsigned varint, always 1
+//   type           unsigned varint: the type of the message (MetadataRecordType)
+//   version        unsigned varint: the version of the message
+//   message        the rest of the value, in the Kafka protocol's flexible encoding
 //
 // The CRC of the batch covers the value. A value is valid if its frame version, type and version are known
-// and the message fills it exactly. Control records have a key, and do not use this format.
+// and no bytes follow the message. Control records have a key, and do not use this format.
 
 internal import Base
 public import KafkaProtocol
@@ -24,7 +24,8 @@ public enum MetadataRecordError: Error, Hashable, Sendable, CustomStringConverti
     case unknownVersion(MetadataRecordType, version: UInt32)
     case malformedMessage(MetadataRecordType, ProtocolError)
 
-    /// The advice in errors about unknown types and versions, which do not indicate a damaged disk.
+    /// The advice that ends the error message for a record of unknown type or version. Such a record points
+    /// to newer software, not to a damaged disk.
     private static let remedy =
         "a newer release of dmq or Kafka wrote it, so upgrade this node to a release that knows it"
 

@@ -8,8 +8,8 @@
 //   last    control record SnapshotFooter; without it the snapshot is incomplete
 //
 // Each batch has a CRC. A snapshot is valid if all batches are valid and the footer is the file's last
-// record. It covers all records below its end offset, and its epoch is that of the last of them. It can be
-// rebuilt from an older snapshot and the log after that.
+// record. A snapshot covers all log records below its end offset, and has the epoch of the last of these
+// records. A lost snapshot can be rebuilt from an older snapshot and the log records that follow it.
 
 internal import Base
 public import RecordFormat

@@ -1,5 +1,5 @@
-/// Buffers the records of a metadata transaction until it ends (KIP-868), so that an image gets all of them
-/// or none.
+/// Buffers the records of a metadata transaction until the transaction ends (KIP-868), so that either all of
+/// its records are applied to the cluster metadata or none.
 public struct MetadataTransaction: Sendable {
     private var held: [MetadataRecord]?
 

@@ -1,8 +1,8 @@
 internal import Base
 public import RecordFormat
 
-/// A range of committed records of the metadata log. The controller's lane sends it to all other lanes, which
-/// apply it to their images.
+/// A run of committed records from the metadata log. The controller's thread sends it to all other event loop
+/// threads, and each of them applies it to its own copy of the cluster metadata.
 public struct MetadataUpdate: Sendable {
     /// The records in log order. Records of a metadata transaction are included only once it has ended.
     public let records: [MetadataRecord]
@@ -22,7 +22,8 @@ public struct MetadataUpdate: Sendable {
 }
 
 extension MetadataImage {
-    /// Applies committed records in place. Cannot fail, because they were already applied to an equal image.
+    /// Applies committed records to this image. This cannot fail, because the controller has already applied
+    /// the same records to an identical image.
     public mutating func apply(_ update: MetadataUpdate) {
         for record in update.records {
             do {

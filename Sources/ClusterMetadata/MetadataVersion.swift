@@ -13,7 +13,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
     public static let oldest = MetadataVersion(7)
     /// The first version that records the log directory of each replica (Kafka 3.7, KIP-858).
     static let withDirectories = MetadataVersion(17)
-    /// The version of Kafka 3.9. No cluster that dmq has created has an older one.
+    /// The metadata version of Kafka 3.9. Every cluster that dmq has created has this version or a newer one.
     public static let standard = MetadataVersion(21)
     /// The first version with eligible leader replicas, which can be elected when the ISR is empty (Kafka
     /// 4.0, KIP-966).
@@ -22,7 +22,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
     static let kafka40 = MetadataVersion(25)
     /// The first version in which brokers report cordoned log directories (Kafka 4.3, KIP-1066).
     static let withCordons = MetadataVersion(30)
-    /// The newest version that dmq's first release, which had no replication, supports.
+    /// The newest metadata version that dmq's first release supports. That release had no replication.
     static let lastWithoutReplication = MetadataVersion(30)
     /// The first version in which the host of an ACL may be a network range (Kafka 4.4, KIP-1276).
     public static let withNetworks = MetadataVersion(32)
@@ -41,7 +41,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
 
     public var description: String { String(rawValue) }
 
-    /// The message version in which `record` is encoded under this metadata version.
+    /// The schema version with which `record` is encoded while the cluster has this metadata version.
     func version(of record: MetadataRecord) -> Int16 {
         switch record {
         case .registerBroker:

@@ -1,14 +1,16 @@
 public import KafkaProtocol
 public import Security
 
-/// A dmq-specific tagged field with the second principal of a client, as `User:name` in UTF-8. A
-/// certificate's subject can have two spellings: Kafka's, and the former one (OpenSSL's) that earlier
-/// releases used. Kafka and earlier releases skip the field.
+/// A tagged field that holds a second spelling of a client's principal, as `User:name` in UTF-8. Kafka and
+/// earlier dmq releases skip the field.
 ///
-/// | in | the regular field has | this field has |
-/// | --- | --- | --- |
-/// | DelegationTokenRecord | the owner | the owner's former spelling |
-/// | the principal of an Envelope | the former spelling, which earlier releases expect | the principal |
+/// A principal from a TLS certificate can have two spellings: dmq now spells the subject as Kafka does, but
+/// earlier releases spelled it as OpenSSL does. The field occurs in two places:
+///
+/// - In a DelegationTokenRecord, the regular field has the owner in Kafka's spelling, and this field has
+///   OpenSSL's spelling.
+/// - In the principal of an Envelope request, the regular field has OpenSSL's spelling, because earlier
+///   releases expect it. This field has Kafka's spelling.
 public enum OtherPrincipalField {
     private static let tag: UInt32 = 10_000
 

@@ -22,7 +22,8 @@ public struct PartitionImage: Equatable, Sendable {
     /// Increases with each change to the partition's metadata.
     public internal(set) var partitionEpoch: Int32
     public internal(set) var leaderRecoveryState: LeaderRecoveryState
-    /// The fields that are empty for most partitions, boxed in a class so that they then cost only one word.
+    /// The fields that are empty for most partitions, such as those of a reassignment. They are kept in a
+    /// separate object, so that a partition without them stores only a nil reference.
     private var rare: Rare?
 
     /// The value of `leader` when the partition has no leader.
@@ -37,7 +38,7 @@ public struct PartitionImage: Equatable, Sendable {
         let lastKnownLeaders: [Int32]
         let crashedReplicas: [CrashedReplica]
 
-        /// Returns nil if there is nothing to store, so that the partition needs no box.
+        /// Returns nil if there is nothing to store, so that most partitions do not allocate this object.
         init?(
             removing: [Int32], adding: [Int32], eligible: [Int32], lastKnown: [Int32],
             crashed: [CrashedReplica]
@@ -47,7 +48,8 @@ public struct PartitionImage: Equatable, Sendable {
             addingReplicas = adding
             eligibleLeaders = eligible
             lastKnownLeaders = lastKnown
-            // Drop replicas that are no longer eligible: Kafka's controller does not update dmq's list.
+            // Keep only crashed replicas that are still eligible leaders. The list can be out of date if a
+            // Kafka controller changed the partition, because only dmq maintains the list.
             crashedReplicas = crashed.filter { eligible.contains($0.nodeID) }
         }
 
@@ -69,15 +71,16 @@ public struct PartitionImage: Equatable, Sendable {
     public var removingReplicas: [Int32] { rare?.removingReplicas ?? [] }
     /// Replicas that a reassignment adds (KIP-455).
     public var addingReplicas: [Int32] { rare?.addingReplicas ?? [] }
-    /// Replicas that are not in sync and have all committed records, so that they may become leader (ELR,
-    /// KIP-966).
+    /// The eligible leader replicas (ELR, KIP-966): replicas that have left the ISR but still have all
+    /// committed records, and so may be elected leader.
     public var eligibleLeaders: [Int32] { rare?.eligibleLeaders ?? [] }
     /// The eligible leader replicas whose brokers have crashed since they were in the ISR.
     public var crashedReplicas: [CrashedReplica] { rare?.crashedReplicas ?? [] }
     /// The last leader, while the partition has none (KIP-966).
     public var lastKnownLeaders: [Int32] { rare?.lastKnownLeaders ?? [] }
 
-    /// The ISR size that this partition needs to commit records, if `min.insync.replicas` is `configured`.
+    /// The number of in-sync replicas that this partition needs to commit records. `configured` is the value
+    /// of `min.insync.replicas`; the result is lower if the partition has fewer replicas.
     public func minimumInSyncReplicas(_ configured: Int) -> Int {
         Self.minimumInSyncReplicas(configured, replicas: replicas.count, adding: addingReplicas.count)
     }
@@ -107,13 +110,15 @@ public struct PartitionImage: Equatable, Sendable {
             crashed: CrashedReplicasField.read(record.unknownTaggedFields) ?? [])
     }
 
-    /// Returns `other` if it is equal to `value`, so that neighbouring partitions share one array.
+    /// Returns `other` if it equals `value`, otherwise `value`. Equal arrays then share their storage, which
+    /// saves memory because many partitions have the same replica lists.
     private static func share<Value: Equatable>(_ value: [Value], _ other: [Value]?) -> [Value] {
         guard let other, other == value else { return value }
         return other
     }
 
-    /// Applies a partition change. The leader epoch increases whenever it sets a leader, even the same one.
+    /// Applies a partition change. The leader epoch increases whenever the change names a leader, even if
+    /// that broker is the leader already.
     mutating func apply(_ change: PartitionChangeRecord) {
         if let replicas = change.replicas {
             moveDirectories(to: replicas)

@@ -1,12 +1,12 @@
-/// Decides whether a cluster may have partitions with several replicas.
+/// Detects brokers that cannot replicate, to decide whether partitions may have several replicas.
 ///
-/// The first release of dmq had no replication: its brokers ignore followers, so a leader change would lose
-/// records. After a rolling upgrade, nodes can be downgraded to that release until the cluster uses a
-/// metadata version that it does not know. Until then all partitions keep a single replica.
+/// The first release of dmq had no replication. Its brokers ignore followers, so a leader change would lose
+/// records. All partitions therefore keep a single replica while any broker runs that release or could still
+/// be downgraded to it. A downgrade is possible until the cluster moves to a metadata version that the first
+/// release does not know.
 ///
-/// Nodes of that release, and upgraded nodes that can still be downgraded, are recognized by their
-/// registration: it supports `metadata.version` 30 or later, but not `eligible.leader.replicas.version`. No
-/// release of Kafka has this combination.
+/// Such a broker is recognized by the features in its registration: it supports `metadata.version` 30 or
+/// later, but not `eligible.leader.replicas.version`. No release of Kafka has this combination.
 extension BrokerImage {
     /// Whether a broker's registered features identify it as a release of dmq without replication.
     public static func isWithoutReplication(_ features: [String: ClosedRange<Int16>]) -> Bool {
@@ -18,8 +18,9 @@ extension BrokerImage {
 
     /// The levels of a feature that the broker supports.
     ///
-    /// An upgraded broker omits `eligible.leader.replicas.version` from its registration while it can still
-    /// be downgraded. Its support for that feature is then inferred from its metadata versions.
+    /// `eligible.leader.replicas.version` is a special case. A broker omits it from its registration for as
+    /// long as the broker could be downgraded to dmq's first release. The broker still counts as supporting
+    /// the feature if it supports a newer metadata version than that release did.
     public func levels(of feature: String) -> ClosedRange<Int16> {
         if let levels = features[feature] { return levels }
         let versions = features[MetadataVersion.featureName] ?? 0...0
@@ -30,8 +31,8 @@ extension BrokerImage {
 }
 
 extension MetadataImage {
-    /// Whether the metadata version is too new for dmq's first release, which had no replication, so that a
-    /// downgrade to that release is no longer possible.
+    /// Whether the cluster's metadata version rules out a downgrade to dmq's first release, which had no
+    /// replication. If so, every broker is certain to support replication.
     public var requiresReplication: Bool { metadataVersion > .lastWithoutReplication }
 
     /// Whether partitions may have several replicas.

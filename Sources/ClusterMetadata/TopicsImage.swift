@@ -21,12 +21,14 @@ public struct ReplicaCount: Equatable, Sendable {
 public struct TopicsImage: Equatable, Sendable {
     private var topics: [TopicID: TopicImage] = [:]
     private var ids: NameDictionary<TopicID> = [:]
-    /// Topic names that contain `.` or `_`, keyed by their form in metrics, where the two characters collide.
+    /// An index for finding topic names that would collide in metrics, where `.` is replaced by `_`. Maps the
+    /// replaced form to the topic names that have it. Only names that contain `.` or `_` are listed.
     private var lookalikes: NameDictionary<[String]> = [:]
     /// The total number of partitions of all topics.
     public private(set) var partitionCount = 0
-    /// The replica counts by broker ID, omitting brokers without replicas. Updated incrementally, because the
-    /// placement of each new topic needs them.
+    /// The numbers of replicas and preferred leaderships of each broker, by broker ID. Brokers without
+    /// replicas have no entry. The counts are kept up to date because each new topic needs them to place its
+    /// replicas.
     public private(set) var replicaCounts: [Int32: ReplicaCount] = [:]
 
     public var count: Int { topics.count }
@@ -129,7 +131,7 @@ public struct TopicsImage: Equatable, Sendable {
         guard topics.values[place].partitions.indices.contains(number) else {
             throw .unknownPartition(record.topicID, record.partitionID)
         }
-        // The counts depend only on the replica list, which most changes (leader, ISR) leave as it is.
+        // Update `replicaCounts` only if the replica list changes. Most changes affect only leader or ISR.
         let before = topics.values[place].partitions[number]
         topics.values[place].partitions[number].apply(record)
         let after = topics.values[place].partitions[number]

@@ -2,9 +2,10 @@ internal import Base
 
 /// Lengthens a node's Raft time-outs when elections keep repeating.
 ///
-/// A series of short epochs without proposed records suggests that machines, disks or the network are slower
-/// than the time-outs, not that leaders fail, and each election adds load. From the third such epoch in a
-/// row, each one doubles the time-outs, until an epoch lasts.
+/// If several epochs in a row end quickly and without new records, the leaders are probably not failing. More
+/// likely the machines, disks or network are too slow for the time-outs, and each election adds to the load.
+/// So from the third such epoch on, each one doubles the time-outs. They return to normal once an epoch lasts
+/// long enough.
 struct ElectionBackoff: Hashable, Sendable {
     /// The number of consecutive epochs that were short and had no proposed records.
     private var shortCount = 0
@@ -13,8 +14,9 @@ struct ElectionBackoff: Hashable, Sendable {
     /// The log end offset when the current epoch began.
     private var endOffset: RaftOffset = 0
 
-    /// The most control records that a new leader appends: the leader change, and in the first epoch also
-    /// kraft.version and the voter set. An epoch with no more records than this counts as idle.
+    /// The maximum number of control records that a new leader appends by itself: a leader change record and,
+    /// in the first epoch, records for kraft.version and the voter set. An epoch with no more records than
+    /// this counts as idle.
     private static let recordsOfLeaders: Int64 = 3
     /// An epoch counts as short if it ends within this many fetch time-outs.
     private static let lastingTimeouts = 10
@@ -28,7 +30,7 @@ struct ElectionBackoff: Hashable, Sendable {
         let lasting = fetchTimeout * Self.lastingTimeouts * multiple
         let isShort = epochBegan.map { now < $0 + lasting } ?? false
         let isIdle = endOffset <= self.endOffset + Self.recordsOfLeaders
-        // The count is capped: at 10 the time-outs have already reached their maximum.
+        // Stop counting at 10. By then the time-outs have already grown to their maximum.
         shortCount = isShort && isIdle ? min(shortCount + 1, 10) : 0
         epochBegan = now
         self.endOffset = endOffset

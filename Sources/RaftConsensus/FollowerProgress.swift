@@ -10,9 +10,9 @@ struct ParkedFetch: Hashable, Sendable {
 
 /// The replication progress of a voter or observer, as the leader tracks it.
 struct FollowerProgress: Hashable, Sendable {
-    /// The offset up to which the replica's log is synced and matches the leader's; nil before its first
-    /// fetch that did not diverge. Never decreases: a replica keeps the records that it has synced from this
-    /// leader, so a lower offset can only come from a delayed request.
+    /// The offset up to which the replica has synced its log and that log matches the leader's. Nil until a
+    /// fetch has shown that the logs match. The value never decreases: a replica keeps the records that it
+    /// has synced from this leader, so a fetch from a lower offset can only be a delayed request.
     private(set) var endOffset: RaftOffset?
     /// When the replica last fetched in this epoch.
     private(set) var lastFetch: Duration?
@@ -29,7 +29,8 @@ struct FollowerProgress: Hashable, Sendable {
         if offset >= leaderEnd {
             lastCaughtUp = now
         } else if let before = leaderEndAtLastFetch, let lastFetch, offset >= before {
-            // The replica has reached the leader's log end as of `lastFetch`, so it is caught up to then.
+            // The replica now has all records that the leader had at the replica's previous fetch. So it
+            // counts as caught up at the time of that fetch.
             lastCaughtUp = max(lastCaughtUp ?? lastFetch, lastFetch)
         }
         leaderEndAtLastFetch = leaderEnd
@@ -50,7 +51,8 @@ struct Leadership: Hashable, Sendable {
     /// The progress of a voter, looked up by node ID and, if the voter set has one, by directory ID.
     func progress(of voter: Voter) -> FollowerProgress? {
         if voter.key.directoryID != nil { return progress[voter.key] }
-        // Without a directory ID, use the node's replica that fetched most recently.
+        // The voter's directory ID is unknown. If its node has fetched with several directory IDs, use the
+        // progress of the one that fetched last.
         return progress.filter { $0.key.id == voter.key.id }.values
             .max { ($0.lastFetch ?? .zero) < ($1.lastFetch ?? .zero) }
     }

@@ -1,6 +1,6 @@
 internal import Base
 
-/// A set of voters, as of some offset in the log, with the calculations of majorities.
+/// A set of Raft voters, with methods that calculate majorities among them.
 public struct Quorum: Hashable, Sendable, CustomStringConvertible {
     /// The voters, sorted by node ID. Each ID occurs once.
     public let voters: [Voter]
@@ -25,7 +25,8 @@ public struct Quorum: Hashable, Sendable, CustomStringConvertible {
         !voters.isEmpty && voters.count { ids.contains($0.key.id) } >= majorityCount
     }
 
-    /// Whether the voters outside `ids` are too few for a majority, so that refusals by `ids` decide a vote.
+    /// Whether an election is lost if the voters in `ids` refuse their votes, because the remaining voters
+    /// are too few for a majority.
     public func isBlocked(by ids: Set<Int32>) -> Bool {
         voters.count - voters.count { ids.contains($0.key.id) } < majorityCount
     }

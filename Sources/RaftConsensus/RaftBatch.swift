@@ -2,12 +2,13 @@
 public enum RaftPayload: Hashable, Sendable {
     /// Encoded records, exactly as proposed or fetched. Raft does not parse them.
     case records([UInt8])
-    /// The leader change record that starts an epoch, which the driver encodes. If the batch has `voters`,
-    /// two more records follow: kraft.version and the voter set.
+    /// The leader change record that starts an epoch. The code that writes the log encodes it. If the batch's
+    /// `voters` is set, two more records follow: kraft.version and the voter set.
     case leaderChange(leaderID: Int32, grantingVoters: [Int32])
-    /// A record with the voter set in `RaftBatch.voters`, which the driver encodes.
+    /// A record that holds the voter set in `RaftBatch.voters`. The code that writes the log encodes it.
     case voters
-    /// Two records: kraft.version 1, from which on voters have directory IDs, then the voter set.
+    /// The two records that upgrade the quorum to kraft.version 1: the new version, followed by the voter set
+    /// with each voter's directory ID.
     case firstVoters
 }
 

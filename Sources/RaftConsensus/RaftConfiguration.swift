@@ -48,8 +48,9 @@ public struct RaftConfiguration: Hashable, Sendable {
     /// The largest factor by which time-outs grow when elections keep repeating (see `ElectionBackoff`).
     public static let highestPatience = 8
 
-    /// The delay between one voter's pre-vote and the next voter's after the leader's process has ended. Long
-    /// enough for a pre-vote request to arrive, so that votes are not split.
+    /// When the leader's process has ended, the voters start their pre-votes one after another, this far
+    /// apart. The interval is long enough for one voter's request to reach the others, which avoids a split
+    /// vote.
     var turnAfterLoss: Duration { electionBackoff / 5 }
 
     /// A leader resigns if no majority of the voters has fetched for this time.

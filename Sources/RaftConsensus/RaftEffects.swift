@@ -7,7 +7,8 @@
 //   3. For `persist`, write the election state atomically and sync it, then report `.persisted`. Until then
 //      the node holds back all later effects, so a crash cannot lose a vote that was already sent.
 //   4. Queue log changes in order. When a change and all earlier ones are on stable storage, report
-//      `.logSynced` with its ticket. A crash must not reorder a truncation and an append.
+//      `.logSynced` with the change's sequence number (`LogTicket`). A crash must not reorder a truncation
+//      and an append.
 //   5. Call `tick` at `nextDeadline` or earlier.
 //   6. Optionally, report requests whose connection was lost or refused (`requestFailed`), so that a new
 //      leader is elected sooner.
@@ -33,12 +34,14 @@ public struct QuorumPromise: Hashable, Sendable {
     }
 }
 
-/// Identifies one write of the election state, so that its completion can be reported.
+/// Identifies one write of a node's election state (epoch, leader and vote) to disk. The code that does the
+/// write passes this value back to the node to report that the write is complete.
 public struct PersistToken: Hashable, Sendable {
     let number: UInt64
 }
 
-/// An action that a `RaftNode` asks its driver to carry out.
+/// An action that a `RaftNode` needs carried out, such as a disk write or a message to send. The node does no
+/// input or output itself. The code that does it for the node is called the driver.
 public enum RaftEffect: Hashable, Sendable {
     /// Write and sync the election state, then report `.persisted`.
     case persist(QuorumPromise, PersistToken)
@@ -65,7 +68,7 @@ public enum RaftEffect: Hashable, Sendable {
     case halt(RaftFault)
 }
 
-/// The driver's report to a `RaftNode` that an effect has finished.
+/// A report to a `RaftNode` that a disk operation that the node requested has finished.
 public enum RaftCompletion: Hashable, Sendable {
     case persisted(PersistToken)
     /// This change of the log and all before it are on stable storage.
@@ -97,16 +100,16 @@ public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Effects that the driver has not taken yet. Effects after a write of the election state are held back until
-/// that write is durable.
+/// A queue of the actions (effects) that a `RaftNode` has requested and that have not been started yet.
+/// Actions queued after a write of the election state are held back until that write is durable.
 struct EffectQueue: Hashable, Sendable {
     private(set) var effects: [RaftEffect] = []
     private(set) var awaited: PersistToken?
     private var lastToken: UInt64 = 0
     private var keptToken: UInt64 = 0
 
-    /// While this many effects are held back, incoming messages are dropped, which Raft tolerates. Otherwise
-    /// a slow disk could make the queue fill the memory.
+    /// The limit on effects that may queue up behind an unfinished write of the election state. At the limit
+    /// the node drops incoming messages, which Raft tolerates. Without it, a slow disk could fill the memory.
     static let maximumHeldEffects = 1000
 
     var isFull: Bool { hasPromiseUnderWay && effects.count >= Self.maximumHeldEffects }
@@ -145,7 +148,8 @@ struct EffectQueue: Hashable, Sendable {
         keptToken = token.number
     }
 
-    /// Releases held effects without waiting for the write. Only for tests that break this safety rule.
+    /// Lets queued effects proceed although the election state is not on disk yet. That is unsafe, and is
+    /// used only by tests that check that the simulation detects the resulting errors.
     mutating func stopWaiting() {
         awaited = nil
         keptToken = lastToken

@@ -1,6 +1,7 @@
 internal import Base
 
-/// The sequence number of a log change (append, truncation or reset), used to report that it is synced.
+/// The sequence number of a change to the Raft log (append, truncation or reset). The code that writes the
+/// log passes the number back to the node to report that the change is synced.
 public struct LogTicket: Hashable, Comparable, Sendable {
     public let number: UInt64
 
@@ -24,15 +25,16 @@ public struct VotersAt: Hashable, Sendable {
 public enum FetchPlace: Hashable, Sendable {
     /// The logs match up to the fetch offset.
     case agrees
-    /// The logs diverge: they match at most up to this epoch and its end offset.
+    /// The logs diverge. The value is the leader's latest epoch that is not above the follower's last epoch,
+    /// with that epoch's end offset on the leader. The logs match at most up to this offset.
     case diverges(OffsetAndEpoch)
     /// The follower needs records from before the log start offset, so it must fetch a snapshot.
     case belowStart
 }
 
-/// Raft's summary of the log: start and end offsets, the start of each epoch, and the voter sets. The driver
-/// stores the records. The view includes all requested changes, synced or not; `syncedEndOffset` tells how
-/// much is on stable storage.
+/// A Raft node's summary of its log: the start and end offsets, the start of each epoch, and the voter sets.
+/// It does not hold the records. The summary includes every change that the node has requested, even if the
+/// change is not on disk yet. `syncedEndOffset` tells how much is on stable storage.
 public struct RaftLogView: Hashable, Sendable {
     /// The log start offset. Earlier records are covered by the snapshot.
     public private(set) var startOffset: RaftOffset
@@ -42,13 +44,13 @@ public struct RaftLogView: Hashable, Sendable {
     public private(set) var syncedEndOffset: RaftOffset
     /// The latest snapshot.
     public private(set) var snapshot: SnapshotID?
-    /// The start offset of each epoch, ascending. The first entry has the epoch of the record just before the
-    /// log start offset.
+    /// The epochs in the log, each with its start offset, in ascending order. The first entry is special: its
+    /// epoch is that of the last record before the log start offset.
     private(set) var epochs: [OffsetAndEpoch]
     /// The voter sets by ascending offset. The first is the one in effect at the log start offset.
     private(set) var votersHistory: [VotersAt]
-    /// Log changes not yet reported as synced, each with the log end offset after it. A later truncation
-    /// lowers these offsets.
+    /// The log changes that are not known to be synced yet, each with the log end offset that it resulted in.
+    /// A truncation lowers these offsets, so that a sync reported later does not count truncated records.
     private(set) var unsynced: [Unsynced] = []
     private var lastTicket = LogTicket(0)
 
@@ -106,8 +108,8 @@ public struct RaftLogView: Hashable, Sendable {
         return votersHistory[first...].map(\.quorum)
     }
 
-    /// The largest epoch not above `epoch`, with its end offset. If all known epochs are higher, returns the
-    /// log start offset and epoch 0.
+    /// Returns the latest epoch in the log that is not above `epoch`, and the offset at which that epoch
+    /// ends. If all epochs in the log are higher, returns the log start offset and epoch 0.
     public func endOffset(of epoch: RaftEpoch) -> OffsetAndEpoch {
         guard let index = epochs.lastIndex(where: { $0.epoch <= epoch }) else {
             return OffsetAndEpoch(offset: startOffset, epoch: 0)
@@ -148,8 +150,8 @@ public struct RaftLogView: Hashable, Sendable {
         return ticket()
     }
 
-    /// Truncates the view to `offset`, and drops the epochs and voter sets from there on.
-    /// - Parameter keepingVoters: keeps truncated voter sets; only for tests that break this safety rule.
+    /// Truncates the log summary to `offset`, and drops the epochs and voter sets from there on.
+    /// - Parameter keepingVoters: keeps the truncated voter sets. That is unsafe, and only for tests.
     mutating func truncate(to offset: RaftOffset, keepingVoters: Bool = false) -> LogTicket {
         invariant(offset >= startOffset, "cannot cut the log at \(offset), before its start \(startOffset)")
         endOffset = min(endOffset, offset)
@@ -191,8 +193,10 @@ public struct RaftLogView: Hashable, Sendable {
         startOffset = offset
     }
 
-    /// Marks all log changes up to `ticket` as synced, and advances `syncedEndOffset`.
-    /// - Parameter ignoringCuts: ignores truncations since then; only for tests that break this safety rule.
+    /// Marks the log change with the sequence number `ticket`, and all earlier changes, as synced. Advances
+    /// `syncedEndOffset` accordingly.
+    /// - Parameter ignoringCuts: counts the whole log as synced, even records that replaced truncated ones.
+    ///   That is unsafe, and only for tests.
     mutating func synced(_ ticket: LogTicket, ignoringCuts: Bool = false) {
         while let first = unsynced.first, first.ticket <= ticket {
             syncedEndOffset = ignoringCuts ? endOffset : max(syncedEndOffset, first.endOffset)

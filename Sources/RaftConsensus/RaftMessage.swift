@@ -1,4 +1,4 @@
-// Raft messages have the fields of Kafka's requests. The node's driver converts them to the wire format:
+// Raft messages have the fields of Kafka's requests. The network code converts them to the wire format:
 //
 //   message            Kafka's request                from                   to
 //   vote               Vote (KIP-595, 853, 996)       a candidate            every other voter
@@ -134,8 +134,8 @@ public struct FetchRequest: Hashable, Sendable {
 /// The records in a Fetch response.
 public enum FetchedRecords: Hashable, Sendable {
     case none
-    /// In an outgoing response: the range of offsets that the driver reads from the log when it sends, as
-    /// much of it as fits. `below` is exclusive.
+    /// In an outgoing response: the range of offsets to send; `below` is exclusive. The code that sends the
+    /// response reads these records from the log, as many as fit.
     case read(from: RaftOffset, below: RaftOffset)
     /// In an incoming response: the received batches.
     case batches([RaftBatch])
@@ -179,8 +179,8 @@ public struct FetchSnapshotRequest: Hashable, Sendable {
 /// The snapshot bytes in a FetchSnapshot response.
 public enum SnapshotChunk: Hashable, Sendable {
     case none
-    /// In an outgoing response: the driver reads the bytes when it sends, or responds with
-    /// `snapshotNotFound`.
+    /// In an outgoing response: the snapshot and position to send. The code that sends the response reads the
+    /// bytes from the file. If the snapshot no longer exists, it sends the error `snapshotNotFound`.
     case read(SnapshotID, position: Int64)
     /// In an incoming response: the received bytes. `size` is the size of the whole snapshot.
     case bytes([UInt8], position: Int64, size: Int64)

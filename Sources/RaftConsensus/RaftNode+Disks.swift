@@ -1,7 +1,8 @@
 /// The upgrade from kraft.version 0, where voters have only node IDs, to version 1, where they also have
 /// directory IDs (KIP-853).
 extension RaftNode {
-    /// Upgrades to kraft.version 1 now if that is possible, even if `namesDisksByItself` is false.
+    /// Upgrades the quorum to kraft.version 1, which records each voter's directory ID, if that is possible
+    /// now. Works even if the automatic upgrade (`namesDisksByItself`) is turned off.
     public mutating func nameDisks(now: Duration) {
         let wasAllowed = namesDisksByItself
         namesDisksByItself = true
@@ -9,11 +10,11 @@ extension RaftNode {
         namesDisksByItself = wasAllowed
     }
 
-    /// Appends the voter set with directory IDs (kraft.version 1), once every voter is caught up and has
-    /// reported its directory ID in a fetch. From then on a node that has lost its disk cannot vote under its
-    /// old identity, and voters can be added and removed.
+    /// Upgrades the quorum to kraft.version 1 by appending a voter set that has directory IDs. Does nothing
+    /// until every voter is caught up and has reported its directory ID in a fetch. After the upgrade, a node
+    /// that has lost its disk cannot vote under its old identity, and voters can be added and removed.
     ///
-    /// The change is safe because the nodes stay the same: old and new majorities always overlap.
+    /// Changing all voters at once is safe here: the nodes stay the same, so old and new majorities overlap.
     mutating func nameDisks() {
         let voters = log.voters
         guard namesDisksByItself, let leadership, highWatermark > leadership.epochStart,

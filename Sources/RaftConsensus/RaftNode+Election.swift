@@ -54,8 +54,9 @@ extension RaftNode {
     }
 
     mutating func handle(_ answer: VoteAnswer, _ message: RaftMessage) {
-        // During a pre-vote, other voters may still name the leader that this node has timed out on. That
-        // does not show that the leader is alive, and following it again would discard their pre-votes.
+        // This node started its pre-vote because the leader stopped responding. Another voter's response may
+        // still name that leader, which does not show that the leader is alive. Do not follow the leader
+        // again because of such a response: that would discard the pre-votes received so far.
         let isHearsay =
             role == .prospective && answer.header.epoch == promise.epoch
             && answer.header.leaderID == promise.leaderID && message.sender != promise.leaderID
@@ -89,8 +90,8 @@ extension RaftNode {
         }
     }
 
-    /// Handles a lost or timed-out pre-vote: the node follows its previous leader again, or becomes
-    /// unattached, until the next election time-out.
+    /// Handles a pre-vote that was lost or has timed out. The node follows its previous leader again, or has
+    /// no leader if there was none. It starts another pre-vote at its next election time-out.
     mutating func loseProspects() {
         if let leader = promise.leaderID, leader != replica.id {
             becomeFollower(of: leader, epoch: promise.epoch, after: preVoteBackoff())

@@ -3,13 +3,15 @@ internal import Base
 /// Limits on the epochs that a node accepts. Epochs have 31 bits and never decrease, so one message with a
 /// huge epoch could exhaust them and make further elections impossible.
 extension RaftEpoch {
-    /// The most by which a request's epoch may exceed the receiver's. A node that has missed more elections
-    /// than this learns the epoch from the responses to its own requests.
+    /// How far the epoch in a request may be ahead of the receiver's epoch. A request that is further ahead
+    /// is refused. A node that is really so far behind learns the current epoch from responses to its own
+    /// requests.
     static let longestJump: Int32 = 1 << 16
-    /// The highest epoch that a node accepts from any response. It leaves room for 16 million elections.
+    /// Epochs up to this one are accepted from a response, however far they are ahead of the node's own
+    /// epoch. The limit leaves room for 16 million more elections.
     static let highestLearned = RaftEpoch(.max - (1 << 24))
-    /// The highest epoch that a node enters. `Int32.max` stays unused, so that it can be recognized as
-    /// damage.
+    /// The highest epoch that a node may enter. `Int32.max` is never used, so a stored epoch with that value
+    /// is known to be invalid.
     static let last = RaftEpoch(.max - 1)
 
     /// The highest epoch that a node in this epoch accepts in a request.
@@ -35,14 +37,15 @@ extension RaftNode {
         case .endQuorumEpoch(let request):
             guard request.epoch > highest else { return false }
             body = .endQuorumEpochAnswer(refusal)
-        // Fetches never change the receiver's epoch: the receiver refuses every epoch but its own.
+        // Fetch requests need no check here, because a node never adopts the epoch of a fetch request.
         case .fetch, .fetchSnapshot: return false
         case .voteAnswer(let answer): return answer.header.epoch > highestInResponses
         case .beginQuorumEpochAnswer(let header), .endQuorumEpochAnswer(let header):
             return header.epoch > highestInResponses
         case .fetchSnapshotAnswer(let answer): return answer.header.epoch > highestInResponses
         case .fetchAnswer(let answer):
-            // Check the snapshot's epoch too: it becomes the log's epoch, and after a restart the node's.
+            // Also check the epoch of an offered snapshot. Installing the snapshot would make that the log's
+            // last epoch, and the node would adopt it at its next restart.
             return answer.header.epoch > highestInResponses
                 || (answer.snapshot?.epoch ?? 0) > answer.header.epoch
         }
@@ -50,11 +53,12 @@ extension RaftNode {
         return true
     }
 
-    /// Replaces a stored epoch of `Int32.max`, which earlier releases accepted from any request.
+    /// Recovers from a stored epoch of `Int32.max`, after which no election is possible. Earlier releases
+    /// adopted that epoch from any request that carried it.
     ///
-    /// The node's real epoch and vote were overwritten, so it moves to an epoch far above the last one in its
-    /// log, and votes for itself there. It never returns to `Int32.max`, so it cannot vote twice in that
-    /// epoch.
+    /// The node's real epoch and vote were overwritten then. So the node moves to an epoch far above the last
+    /// one in its log, and records a vote for itself there. It never returns to `Int32.max`, so it cannot
+    /// vote a second time in that epoch either.
     mutating func leaveUnusableEpoch() {
         guard promise.epoch > .last, log.end.epoch < .highestLearned else { return }
         promise(QuorumPromise(epoch: log.end.epoch.reach, voted: replica))

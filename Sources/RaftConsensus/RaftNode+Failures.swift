@@ -10,13 +10,13 @@ struct LeaderLoss: Hashable, Sendable {
     static let quickAttempts = 3
 }
 
-/// Handling of requests that get no response because their connection was lost or refused.
+/// Handling of requests that get no response because their connection was lost or refused. A voter reacts to
+/// three kinds of failure:
 ///
-/// | what happened | what the driver reports | what a voter does |
-/// | --- | --- | --- |
-/// | the leader's process has ended | its address refuses connections | asks for pre-votes at once |
-/// | a connection was lost | the request has failed | fetches again soon, with a maximum wait of zero |
-/// | the leader is paused, or cut off | nothing | waits for the fetch time-out |
+/// - The leader's process has ended, so its address refuses connections. The voter starts a pre-vote without
+///   waiting for the fetch time-out.
+/// - A connection to the leader was lost. The voter soon fetches again, and asks for an immediate response.
+/// - The leader is paused or cut off, so no failure is reported. The voter waits for the fetch time-out.
 extension RaftNode {
     /// Reports that a request of this node will get no response. Optional: without the report, the node waits
     /// until the request times out.
@@ -29,8 +29,8 @@ extension RaftNode {
         case .fetch(let body): fetchFailed(request, body.epoch, isRefused: isRefused)
         case .fetchSnapshot(let body): fetchFailed(request, body.epoch, isRefused: isRefused)
         case .vote(let body):
-            // Count a refused connection as a refused vote, because a stopped node cannot vote. Otherwise a
-            // split vote would last until the election time-out.
+            // Count a refused connection as a refused vote, because a stopped node cannot vote. Otherwise
+            // this node would notice a split vote only at the election time-out.
             guard isRefused, body.epoch == promise.epoch, body.isPreVote == (role == .prospective),
                 var ballot, !ballot.granted.contains(request.receiver)
             else { break }
@@ -57,17 +57,17 @@ extension RaftNode {
         if mayStand { electionDeadline = min(electionDeadline, now + turnAfterLoss()) }
     }
 
-    /// This voter's delay before its pre-vote after the leader has failed. All voters notice the failure at
-    /// almost the same time, so they start in the order of their IDs to avoid a split vote.
+    /// How long this voter waits before it starts a pre-vote, after the leader has failed. All voters notice
+    /// the failure at almost the same time, so they start in the order of their IDs to avoid a split vote.
     private func turnAfterLoss() -> Duration {
         let others = log.voters.quorum.voters.filter { $0.key.id != promise.leaderID }
         let place = others.firstIndex { $0.matches(replica) } ?? others.count
         return configuration.turnAfterLoss * place
     }
 
-    /// How long to wait after a lost pre-vote. If the leader refuses connections, the first retries are
-    /// quick, because other voters may notice the failure a moment later. After that the election time-out
-    /// applies, because the others may still reach the leader.
+    /// How long to wait before the next pre-vote after losing one. If the leader refuses connections, the
+    /// first few waits are short, because the other voters may notice the failure a moment later. Further
+    /// waits last a full election time-out, because the other voters can probably still reach the leader.
     mutating func preVoteBackoff() -> Duration {
         guard var loss = leaderLoss, loss.lostPreVotes < LeaderLoss.quickAttempts else {
             return electionDelay()

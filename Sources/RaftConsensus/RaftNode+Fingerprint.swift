@@ -1,4 +1,5 @@
-/// State access for the test that explores all states of small quorums and must recognize repeated states.
+/// Access to a node's internal state, for the test that explores all reachable states of small quorums. That
+/// test must recognize states that it has already visited.
 @_spi(Canaries) extension RaftNode {
     /// The fetch request that is in flight, if any.
     public var awaitedRequest: RequestNumber? { fetching.inFlight?.request }
@@ -27,7 +28,8 @@
 }
 
 extension RaftLogView {
-    /// Hashes the state of the log, except the ticket numbers.
+    /// Hashes the log's offsets, epochs, snapshot and voter sets. Omits the sequence numbers of log changes,
+    /// so that otherwise equal states have the same hash.
     func hashPlaces(into hasher: inout Hasher) {
         hasher.combine(startOffset)
         hasher.combine(end)
@@ -40,7 +42,8 @@ extension RaftLogView {
 }
 
 extension EffectQueue {
-    /// Hashes the queued effects, except the numbers of tokens, tickets and requests.
+    /// Hashes the queued effects. Omits the sequence numbers of writes and requests, so that otherwise equal
+    /// states have the same hash.
     func hashContent(into hasher: inout Hasher) {
         hasher.combine(awaited == nil)
         for effect in effects {

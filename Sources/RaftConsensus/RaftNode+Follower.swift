@@ -9,8 +9,9 @@ struct FetchAttempt: Hashable, Sendable {
     var inFlight: InFlight?
     /// The earliest time for the next request: a backoff after an error or an unusable response.
     var notBefore: Duration
-    /// Set when the connection of the last request was lost. Until the leader responds, fetches have a
-    /// maximum wait of zero, so that a live leader responds at once, however often its connections close.
+    /// Whether fetches ask the leader to respond immediately instead of waiting for records. Set when a
+    /// request's connection is lost, and cleared when the leader responds. That way a live leader can respond
+    /// before the connection is lost again.
     var needsPromptAnswer = false
 }
 
@@ -23,8 +24,9 @@ extension RaftNode {
         return mayRequest && (role == .follower || !knownNodes.isEmpty) ? fetching.notBefore : nil
     }
 
-    /// Whether a fetch may be sent. The log must be synced, because the fetch offset acknowledges all earlier
-    /// records, and no write of the election state may be pending, which would hold the request back.
+    /// Whether a fetch may be sent now. The log must be synced, because the fetch offset tells the leader
+    /// that all earlier records are durable. Also, the election state must not be in the middle of being
+    /// written, because the request would have to wait for that write.
     private var mayRequest: Bool {
         if effects.hasPromiseUnderWay { return false }
         if let download { return !download.isWhole }
@@ -122,8 +124,9 @@ extension RaftNode {
         return true
     }
 
-    /// Truncates a diverging log. `leaderEnd` is the diverging epoch from the Fetch response, with its end
-    /// offset on the leader: the logs match at most up to there. Halts rather than drop committed records.
+    /// Truncates this log to where it may still match the leader's log. `leaderEnd` is the diverging epoch
+    /// from the Fetch response, with the offset at which that epoch ends on the leader. If the truncation
+    /// would remove committed records, the node halts instead.
     private mutating func truncate(after leaderEnd: OffsetAndEpoch) {
         let own = log.endOffset(of: leaderEnd.epoch)
         let target = own.epoch == leaderEnd.epoch ? min(own.offset, leaderEnd.offset) : own.offset

@@ -42,7 +42,8 @@ extension RaftNode {
     mutating func announce() {
         guard var leadership else { return }
         let interval = configuration.fetchTimeout / 2
-        // A single voter needs this timer only to expire observers, so the interval can be long.
+        // If this node is the only voter, there is no other voter to notify. The timer then serves only to
+        // forget inactive observers, so its interval can be long.
         let isAlone = log.voters.quorum.voters.allSatisfy { $0.key.id == replica.id }
         leadership.nextAnnouncement = now + (isAlone ? configuration.observerTimeout : interval)
         forgetObservers(&leadership)
@@ -160,8 +161,8 @@ extension RaftNode {
             voter.matches(replica) ? own : leadership.progress(of: voter)?.endOffset ?? 0
         }
         guard let reached, reached > highWatermark else { return }
-        // Commit only once a majority has a record of this epoch. Until then, records of earlier epochs can
-        // be overwritten by a later leader even if a majority has them (Raft, section 5.4.2).
+        // Advance only once a majority has a record of the leader's current epoch. Until then, a later leader
+        // can overwrite records of earlier epochs even if a majority has them (Raft, section 5.4.2).
         if reached <= leadership.epochStart, !ignores(.commitOwnEpoch) { return }
         advanceHighWatermark(to: reached)
         answerParked()

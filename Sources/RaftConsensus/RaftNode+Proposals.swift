@@ -107,7 +107,8 @@ extension RaftNode {
 
     private func requireCaughtUp(_ key: ReplicaKey, _ leadership: Leadership) throws(RaftRefusal) {
         let progress = leadership.progress[key]
-        // Also require a recent fetch: a new voter that has stopped since it caught up could block commits.
+        // The replica must have been caught up recently, and must also have fetched recently. A replica that
+        // has stopped since it caught up could block commits once it is a voter.
         guard let caughtUp = progress?.lastCaughtUp, now <= caughtUp + configuration.caughtUpWithin,
             let lastFetch = progress?.lastFetch, now <= lastFetch + configuration.checkQuorumTimeout
         else {

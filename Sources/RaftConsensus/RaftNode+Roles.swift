@@ -42,7 +42,7 @@ extension RaftNode {
             return halt(.twoLeaders(epoch: epoch, known: known, other: leader))
         }
         leaveRole()
-        // `doubtsLeader` referred to the previous leader, so reset it for a new one.
+        // If this is a new leader, forget that the previous leader was unreachable.
         if epoch > promise.epoch || promise.leaderID == nil { doubtsLeader = false }
         let voted = epoch == promise.epoch ? promise.voted : nil
         promise(QuorumPromise(epoch: epoch, leaderID: leader, voted: voted))
@@ -89,8 +89,8 @@ extension RaftNode {
         announce()
     }
 
-    /// Resigns as leader and sends EndQuorumEpoch to the other voters. The node follows no leader in this
-    /// epoch.
+    /// Resigns as leader, and tells the other voters with EndQuorumEpoch. The node then has no leader until
+    /// the next epoch.
     mutating func becomeResigned() {
         guard let leadership else { return }
         let successors = successors(leadership)

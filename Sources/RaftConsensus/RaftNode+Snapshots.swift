@@ -4,7 +4,8 @@ internal import Base
 struct SnapshotDownload: Hashable, Sendable {
     let id: SnapshotID
     var position: Int64 = 0
-    /// Whether all bytes have arrived, so that the driver is verifying and installing the snapshot.
+    /// Whether all bytes of the snapshot have arrived. The node then waits for the file to be verified and
+    /// installed.
     var isWhole = false
 }
 
@@ -56,7 +57,8 @@ extension RaftNode {
             case .bytes(let bytes, let position, let size) = answer.chunk,
             position == download.position, !bytes.isEmpty, size >= position + Int64(bytes.count)
         else {
-            // Abandon the download on any error. The next Fetch response names the snapshot to use instead.
+            // Abandon the snapshot download on any error. The node then fetches records again, and the
+            // leader's response tells it which snapshot to download.
             if role == .follower, wasAsked, download?.isWhole == false, fetching.inFlight == nil {
                 abandonDownload()
             }

@@ -1,11 +1,12 @@
 public import Base
 
-/// The Raft state machine of one voter or observer of the metadata log, in the form of KRaft (KIP-595, 630,
-/// 853, 996).
+/// The Raft state machine of one voter or observer of the metadata log. It follows KRaft, Kafka's variant of
+/// Raft (KIP-595, 630, 853, 996).
 ///
-/// The node does no input or output. Its driver passes inputs to `step`, `tick`, `propose` and `complete`,
-/// and carries out the effects from `takeEffects`. Time and the random generator are passed in too, so the
-/// same inputs give the same outputs. RaftEffects.swift has the driver's contract.
+/// The node does no input or output. The calling code, called the driver, passes inputs to `step`, `tick`,
+/// `propose` and `complete`. It then carries out the writes and sends that `takeEffects` returns. Time and
+/// the random generator are passed in too, so the same inputs give the same outputs. RaftEffects.swift lists
+/// the driver's duties.
 public struct RaftNode: Sendable {
     /// This node's ID and directory ID.
     public let replica: ReplicaKey
@@ -29,8 +30,8 @@ public struct RaftNode: Sendable {
     var leadership: Leadership?
     /// Whether the leader has responded to a fetch since this node became its follower.
     var hasHeardFromLeader = false
-    /// Set when the leader is unreachable, but has not been replaced. The leader may have a new address, so
-    /// some fetches go to other nodes, which may know it.
+    /// Whether the leader is unreachable although no new leader is known. The leader's address may have
+    /// changed, so some fetches then go to other nodes, whose responses may have the new address.
     var doubtsLeader = false
     /// Set while the leader of this epoch refuses connections; nil again when it answers.
     var leaderLoss: LeaderLoss?
@@ -41,7 +42,7 @@ public struct RaftNode: Sendable {
     var lastRequest: UInt64
     var generator: SeededGenerator
     var effects = EffectQueue()
-    /// The latest time that the driver has passed in.
+    /// The current time, as last passed in by the caller. The node reads no clock itself.
     var now: Duration
     private var patience = ElectionBackoff()
     let ignoredRule: SafetyRule?
@@ -83,8 +84,9 @@ public struct RaftNode: Sendable {
         leaveUnusableEpoch()
         // If the log has a higher epoch than the stored election state, that state is stale.
         if log.end.epoch > promise.epoch { self.promise(QuorumPromise(epoch: log.end.epoch)) }
-        // A former leader or candidate does not resume its role in the same epoch: a crash may have lost
-        // records that it appended, and it must not write different ones at the same offsets.
+        // After a restart, only a follower resumes its role. A former leader must not lead the same epoch
+        // again: a crash may have lost records that it appended, and it would write different ones at the
+        // same offsets.
         if let leader = self.promise.leaderID, leader != replica.id {
             role = .follower
             electionDeadline = now + fetchDeadline()
@@ -101,9 +103,9 @@ public struct RaftNode: Sendable {
     /// Whether this node is in the latest voter set of its own log.
     public var isVoter: Bool { log.voters.quorum.contains(replica) }
 
-    /// Whether this node may start an election: it is a voter, or its removal is not known to be committed.
-    /// It may be the only node that has the removal record, and then no other node can be elected (Ongaro's
-    /// thesis, section 4.2.2).
+    /// Whether this node may start an election. A voter may. So may a node that was removed from the voter
+    /// set, until it knows that the removal is committed. The reason is that it may be the only node with the
+    /// removal record, and then no other node can be elected (Ongaro's thesis, section 4.2.2).
     var mayStand: Bool { log.quorums(notBelow: highWatermark).contains { $0.contains(replica) } }
 
     /// Whether this node is the leader and has committed a record of its own epoch, which also commits all
@@ -170,7 +172,8 @@ public struct RaftNode: Sendable {
     /// Reports that the driver has finished an effect, such as a sync of the log.
     public mutating func complete(_ completion: RaftCompletion, now: Duration) {
         if fault != nil { return }
-        // Mark the write as done before advancing the time: a time-out may start the next write.
+        // Mark the write of the election state as done first. `pass(to:)` below handles expired time-outs,
+        // which may start the next such write.
         if case .persisted(let token) = completion, !ignores(.promiseBeforeMessage) {
             effects.persisted(token)
         }
@@ -200,8 +203,8 @@ public struct RaftNode: Sendable {
             leaderTick()
         } else {
             if now >= electionDeadline {
-                // Postpone the election while the election state is being written: votes could not be
-                // requested before the write ends.
+                // If the election state is still being written to disk, postpone the election. Vote requests
+                // could not be sent before that write is complete.
                 if effects.hasPromiseUnderWay {
                     electionDeadline = now + electionDelay()
                 } else {
@@ -238,7 +241,7 @@ public struct RaftNode: Sendable {
         return time + random(below: time / 4)
     }
 
-    /// Returns a configured time-out multiplied by the current factor of `ElectionBackoff`.
+    /// Returns the time-out `time`, lengthened if elections have been repeating (see `ElectionBackoff`).
     func patient(_ time: Duration) -> Duration {
         time * patience.factor(now: now, fetchTimeout: configuration.fetchTimeout)
     }

@@ -1,19 +1,21 @@
-// Raft roles and their transitions (KIP-595, KIP-996):
+// Raft roles and their transitions (KIP-595, KIP-996). An unattached node has no leader. A prospective node
+// runs a pre-vote. An observer is a node that fetches the log but does not vote.
 //
 //   from          to            when
-//   any           unattached    a higher epoch without a known leader
-//   any           follower      a higher epoch with its leader; the current epoch's leader becomes known
-//   unattached    prospective   a voter's election time-out
-//   follower      prospective   a voter's fetch time-out, or the leader refuses connections
-//   follower      unattached    an observer's fetch time-out; the leader has resigned
+//   any           unattached    the node learns of a higher epoch, but not of its leader
+//   any           follower      the node learns the leader of a higher epoch or of the current epoch
+//   unattached    prospective   a voter's election time-out expires
+//   follower      prospective   a voter's fetch time-out expires, or the leader refuses connections
+//   follower      unattached    an observer's fetch time-out expires, or the leader has resigned
 //   prospective   candidate     the pre-vote is won: the node starts the next epoch and votes for itself
 //   prospective   follower      the pre-vote is lost or times out, and a leader is known
 //   prospective   unattached    the pre-vote is lost or times out, and no leader is known
 //   candidate     leader        a majority has granted its vote
 //   candidate     prospective   the election times out, or is lost and the backoff has passed
-//   leader        resigned      `resign` is called; no majority fetches; its removal is committed
-//   resigned      prospective   a voter's election time-out
-//   resigned      unattached    an observer's election time-out
+//   leader        resigned      `resign` is called, or a majority has stopped fetching, or the leader's
+//                               removal from the voter set is committed
+//   resigned      prospective   a voter's election time-out expires
+//   resigned      unattached    an observer's election time-out expires
 
 /// The role of a Raft node in its current epoch.
 public enum RaftRole: String, Hashable, Sendable {

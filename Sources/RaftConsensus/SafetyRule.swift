@@ -15,15 +15,16 @@
     case fetchFromSyncedEnd
     /// The leader counts only the synced part of its own log towards the high watermark.
     case countSyncedEnd
-    /// The sync of an append does not count for records that replaced the appended ones after a truncation.
+    /// A completed sync counts only for the records that were written before it. If these were truncated and
+    /// replaced in the meantime, the new records at the same offsets do not count as synced.
     case syncedMeansThisRecord
     /// Records of earlier epochs are committed only together with a record of the leader's own epoch.
     case commitOwnEpoch
     /// The leader counts a fetch and returns records only if the logs match up to the fetch offset.
     case divergenceCheck
-    /// A fetch response is accepted only once, and only for the request in flight.
+    /// A follower accepts a fetch response only for the request that it is waiting on, and only once.
     case answerOnce
-    /// A vote counts in the epoch in which it was given.
+    /// A candidate counts a vote only in the epoch for which the vote was granted.
     case voteOfItsEpoch
     /// Voters change one at a time.
     case oneVoterChange

@@ -14,7 +14,7 @@ public struct CoordinationImage: Equatable, Sendable {
     ) throws(MetadataImageError) {
         switch record {
         case .session(let id, let session):
-            // A session is created once and never updated; only its leases and keys change.
+            // A second record for the same session ID is an error, because a session record is never updated.
             if sessions[id] != nil { throw .sessionExists("\(id)") }
             sessions[id] = session
             delta.sessions.insert(id)
@@ -56,21 +56,22 @@ public struct CoordinationImage: Equatable, Sendable {
         delta.keys.formUnion(session.keys)
     }
 
-    /// Removes a lease from the set of the session that holds it.
+    /// Removes a lease's name from the `leases` of the session that holds the lease.
     private mutating func release(_ name: String) {
         guard let lease = leases[name] else { return }
         sessions[lease.session]?.leases.remove(name)
     }
 
-    /// Removes a key from the set of its session, and subtracts its size from `keyByteCount`.
+    /// Subtracts a key's size from `keyByteCount`. If the key belongs to a session, also removes the key's
+    /// name from that session's `keys`.
     private mutating func forget(_ name: String) {
         guard let key = keys[name] else { return }
         keyByteCount -= name.utf8.count + key.value.utf8.count
         if let session = key.session { sessions[session]?.keys.remove(name) }
     }
 
-    /// Appends the records that recreate this image, in a deterministic order. Sessions come first, because
-    /// leases and keys refer to them.
+    /// Appends the metadata records that recreate all sessions, leases and keys, in a deterministic order.
+    /// Sessions come first, because leases and keys refer to them.
     func appendRecords(to records: inout [MetadataRecord]) {
         for (id, session) in sessions.sorted(by: { $0.key < $1.key }) {
             records.append(CoordinationRecord.session(id, session).record)

@@ -1,15 +1,18 @@
-// Sessions, leases and keys are stored as ConfigRecords with a resource type that Kafka does not have.
-// Kafka's tools print them, and its brokers ignore them. All text is UTF-8. The fields of a value are
-// separated by one space, and the last field takes the rest of the value.
+// Storage format of the sessions, leases and keys that dmq offers to applications. They are stored in the
+// metadata log as ConfigRecords with resource type 100, which Kafka does not use. Kafka's tools print these
+// records, and Kafka's brokers ignore them. The fields of the ConfigRecord are:
 //
-//   resourceType   100
-//   resourceName   name         value                             a null value means
-//   sessions       session ID   time-out in ms, name              ended, with its leases and keys
-//   leases         lease name   token, session ID                 released
-//   keys           key name     version, session ID or -, value   deleted
+//   resourceName   name         value                         meaning of a null value
+//   "sessions"     session ID   <time-out in ms> <name>       the session has ended
+//   "leases"       lease name   <fencing token> <session ID>  the lease is released
+//   "keys"         key name     <version> <session> <value>   the key is deleted
 //
-// A token or version is the offset of the record that assigned it. It is also stored in the value, because
-// records get different offsets in a snapshot. The CRC of the batch covers the record.
+// All text is UTF-8. The parts of a value are separated by one space, and the last part may contain spaces. A
+// key's <session> is a session ID, or "-" if it has none. The end of a session also removes the session's
+// leases and keys.
+//
+// A fencing token or key version is the log offset of the record that assigned it. The value repeats this
+// number, because records get different offsets in a snapshot. The CRC of the batch covers the record.
 
 internal import KafkaProtocol
 internal import RecordFormat
@@ -24,7 +27,8 @@ public enum CoordinationRecord: Equatable, Sendable {
     case key(String, KeyImage)
     case keyEnd(String)
 
-    /// The resource type of these ConfigRecords. Kafka's types are powers of two, so it will not use 100.
+    /// The resource type of the ConfigRecords that store sessions, leases and keys. Kafka's own resource
+    /// types are powers of two, so Kafka will not use 100.
     static let resourceType: Int8 = 100
 
     private enum Resource: String {

@@ -8,8 +8,9 @@ public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
 
     public subscript(name: String) -> Value? { values[name] }
 
-    /// The stored name that a removal record refers to. Earlier releases also accepted a Unicode-equivalent
-    /// spelling and wrote that to the record, so such a spelling matches if the exact name does not exist.
+    /// Returns the name of the entry that a removal record for `name` removes. That is `name` itself if it
+    /// exists, otherwise a stored name that Unicode treats as equivalent. Earlier releases accepted such
+    /// equivalent spellings and wrote them to removal records.
     func removedName(_ name: String) -> String {
         values[name] != nil ? name : names.first { ExactName($0).wasSame(as: ExactName(name)) } ?? name
     }
@@ -36,7 +37,8 @@ public struct NamedTable<Value: Equatable & Sendable>: Equatable, Sendable {
         names.insert(name, at: place { $0 < name })
     }
 
-    /// Removes all names in `gone` in one pass, because an ending session may hold thousands.
+    /// Removes the entries named in `gone`. Makes a single pass over the table, because the end of a client's
+    /// session may remove thousands of leases or keys at once.
     mutating func remove(_ gone: NameSet) {
         if gone.isEmpty { return }
         for name in gone { values[name] = nil }

@@ -41,8 +41,8 @@ public struct SessionImage: Equatable, Sendable {
 public struct LeaseImage: Equatable, Sendable {
     /// The session that holds the lease.
     public let session: SessionID
-    /// The fencing token, greater than that of every earlier holder. A service that has seen a greater token
-    /// can reject requests with this one.
+    /// The lease's fencing token, which is greater than the token of every earlier holder. The holder can
+    /// send it to other services, which can then reject requests from earlier holders.
     public let token: Int64
 
     public init(session: SessionID, token: Int64) {

@@ -13,9 +13,9 @@ enum ConsumerGroupState: String, CaseIterable, Sendable {
     case stable = "Stable"
 }
 
-/// A consumer group of the KIP-848 protocol, in which the coordinator assigns the partitions. Its persistent
-/// state changes only through records: a request builds them in a `ConsumerGroupDraft`, and they are applied
-/// here once they are appended to the log.
+/// A consumer group of the KIP-848 protocol, in which the coordinator assigns the partitions. The group's
+/// persistent state changes only through records. A request builds the records in a `ConsumerGroupDraft`, and
+/// they are applied to the group once they are appended to the log.
 ///
 /// There are three kinds of epoch. The group epoch increases when members, subscriptions or topics change.
 /// The target epoch is the group epoch for which the target assignment was computed. A member's epoch is the
@@ -34,8 +34,8 @@ final class ConsumerGroup {
     private(set) var topics: NameDictionary<GroupTopic> = [:]
     /// The topic names that each subscribed regular expression matches.
     private(set) var patterns: NameDictionary<NameSet> = [:]
-    /// The number of members that subscribe to each regular expression; `nameCounts` likewise for topic
-    /// names.
+    /// The number of members that subscribe to each regular expression. `nameCounts` holds the same numbers
+    /// for topic names.
     private(set) var patternCounts: NameDictionary<Int> = [:]
     private(set) var nameCounts: NameDictionary<Int> = [:]
     private(set) var assignorCounts: NameDictionary<Int> = [:]
@@ -49,8 +49,8 @@ final class ConsumerGroup {
 
     /// Whether subscribed topics may have changed since the group last looked them up.
     var hasStaleTopics = true
-    /// The created or deleted topics that the regular expressions must be matched against; nil means all
-    /// topics.
+    /// The topics that were created, deleted or changed since the group's regular expressions were last
+    /// matched. Only these names need to be matched again. Nil means that all topics must be matched.
     var changedNames: NameSet?
 
     init(_ id: String) { self.id = id }
@@ -58,8 +58,8 @@ final class ConsumerGroup {
     /// When the target assignment was last computed, in monotonic milliseconds; nil if unknown.
     var lastAssignment: Int64?
 
-    /// Resets the in-memory state after the log refused the group's records, so that the next heartbeat
-    /// checks topics and assignment again.
+    /// Makes the next heartbeat look up the subscribed topics and check the assignment again. Called when the
+    /// group's records could not be appended, because the results of the last check were lost with them.
     func forgetDecisions() {
         hasStaleTopics = true
         changedNames = nil
@@ -134,7 +134,8 @@ final class ConsumerGroup {
         // A tombstone for a member that is already removed needs no action.
         guard var member = members[id] else {
             guard let value else { return }
-            // After compaction this record can precede the member's metadata record, so create the member.
+            // The member is not known yet, so create it. After log compaction, a member's assignment record
+            // can come before its metadata record.
             var early = ConsumerMember(id: id)
             early.take(value)
             count(early, 1)
@@ -180,7 +181,8 @@ final class ConsumerGroup {
 
     // MARK: Deletion
 
-    /// The tombstones that delete all of the group's records, when it is deleted or becomes a classic group.
+    /// The tombstones that delete all of this group's records. They are written when the group is deleted or
+    /// converted to a classic group.
     var tombstones: [ConsumerGroupRecord] {
         let ids = members.keys.sorted()
         let targeted: [String] = NameSet(ids).union(targets.keys).sorted()

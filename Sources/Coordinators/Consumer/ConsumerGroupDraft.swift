@@ -2,9 +2,9 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// The pending changes of one request to a consumer group: the records to write, and the state that they
-/// produce. The group itself changes only when the records are appended. The records are ordered so that
-/// every prefix is a valid state, because a crash may keep only the first batches.
+/// Collects the changes that one request makes to a consumer group: the records to write, and the group's
+/// state as it will be afterwards. The group itself changes only when the records are appended. A crash may
+/// keep only the first few records, so they are ordered such that the state is valid after each one.
 struct ConsumerGroupDraft {
     let group: ConsumerGroup
     private(set) var records: [GroupRecord]
@@ -79,8 +79,8 @@ struct ConsumerGroupDraft {
         add(.member(group: group.id, member: id, nil))
     }
 
-    /// Replaces a static member that has rejoined, usually with a new member ID. It keeps its target
-    /// assignment.
+    /// Replaces a static member by its rejoined instance, which usually has a new member ID. The new member
+    /// takes over the old member's target assignment.
     mutating func replace(_ old: ConsumerMember, by new: ConsumerMember) {
         let target = target(of: old.id)
         if old.id != new.id { remove(old.id) }
@@ -102,7 +102,7 @@ struct ConsumerGroupDraft {
 
     // MARK: Epochs and topics
 
-    /// Increments the group epoch, at most once per draft.
+    /// Increments the group epoch. Further calls on the same draft do nothing.
     mutating func bump() {
         if isBumped { return }
         isBumped = true

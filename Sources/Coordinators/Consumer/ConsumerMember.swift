@@ -4,16 +4,17 @@ internal import RecordFormat
 
 /// A member's progress towards its target assignment (KIP-848). The raw values are stored in records.
 ///
-///     from        to          when
-///     stable      unrevoked   the member owns partitions outside its target, and must revoke them
-///     stable      unreleased  its target has partitions that another member still owns
-///     unrevoked   any         the member has revoked all of these partitions
-///     unreleased  any         another member has released partitions, or there is a newer target
+/// - `stable`: the member has exactly the partitions of the target assignment that it last saw.
+/// - `unrevoked`: the member owns partitions outside its target. It stays in this state until it has revoked
+///   all of them.
+/// - `unreleased`: the member waits for partitions that another member still owns. The state is computed
+///   again when that member releases partitions, or when there is a new target assignment.
 enum ConsumerMemberState: Int8, CaseIterable, Sendable {
     case stable = 0
     case unrevoked = 1
     case unreleased = 2
-    /// A state written by a newer release. The member is reconciled again from the target epoch.
+    /// Stands for a state that a newer release wrote and this release does not know. The member's next
+    /// heartbeat computes its state again from the target assignment.
     case unknown = 127
 }
 
@@ -69,15 +70,16 @@ struct ConsumerMember: Equatable {
 
     func isReconciled(to target: Int32) -> Bool { state == .stable && epoch == target }
 
-    /// Sets the member epoch and remembers the previous one, which the member will send again if it misses
-    /// the response with the new epoch.
+    /// Sets the member epoch and remembers the previous epoch. If the response with the new epoch is lost,
+    /// the member will send the previous epoch again, and the coordinator must recognize it.
     mutating func setEpoch(_ next: Int32) {
         if next == epoch { return }
         previousEpoch = epoch
         epoch = next
     }
 
-    /// Returns the state for a static member that rejoins as `id`: the same assignment, with reset epochs.
+    /// Returns a copy of this static member for when it rejoins with the member ID `id`. The copy has the
+    /// same assignment, and its epochs are reset.
     func successor(_ id: String) -> ConsumerMember {
         var result = self
         result.id = id
@@ -97,8 +99,9 @@ struct ConsumerMember: Equatable {
         topicNames = value.subscribedTopicNames.sorted()
         pattern = value.subscribedTopicRegex.flatMap { $0.isEmpty ? nil : $0 }
         assignor = value.serverAssignor
-        // Treat classic metadata without protocols as absent, because every classic member has a protocol.
-        // Kafka omits an empty structure from the record, whereas dmq up to ff5658d omitted null.
+        // A classic member always has at least one protocol, so an empty list means that this is not a
+        // classic member. Records can hold an empty structure instead of null, because Kafka and early dmq
+        // builds differ in which of the two they omit.
         classic = value.classicMemberMetadata.flatMap { $0.supportedProtocols.isEmpty ? nil : $0 }
     }
 

@@ -2,9 +2,12 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Classic members of consumer groups, which still use JoinGroup, SyncGroup, Heartbeat and LeaveGroup
-/// (KIP-848). Their member epoch serves as the generation. When they have partitions to revoke or to receive,
-/// the heartbeat response makes them rejoin, and each join is one reconciliation step. None is group leader.
+/// Support for members of a KIP-848 consumer group that still use the classic protocol: JoinGroup, SyncGroup,
+/// Heartbeat and LeaveGroup.
+///
+/// Such a member is given its member epoch as the generation. When it must give up or receive partitions, its
+/// Heartbeat response tells it to rejoin. Each join moves it one step towards its target assignment. The
+/// member is never made group leader, because the coordinator computes the assignment.
 extension GroupMachine {
     // MARK: JoinGroup
 
@@ -12,7 +15,8 @@ extension GroupMachine {
         _ joiner: Joiner, into group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse {
         if group.members.isEmpty {
-            // Delete the empty consumer group. The client retries, and then creates a classic group.
+            // A classic client joins an empty consumer group. Delete the group and return a retriable error.
+            // The client's retry then creates a classic group.
             effects.records += group.tombstones.map { .consumer($0) }
             return joiner.refusal(.coordinatorLoadInProgress)
         }
@@ -32,7 +36,8 @@ extension GroupMachine {
         if joiner.instanceID != nil && known == nil && !joiner.memberID.isEmpty {
             return joiner.refusal(.unknownMemberID)
         }
-        // JoinGroup has no epoch to check, so it must not take over a member that uses the KIP-848 protocol.
+        // Refuse a JoinGroup that names the ID of a member that uses the KIP-848 protocol. JoinGroup carries
+        // no member epoch, so nothing else would stop it from taking over that member.
         if group.members[id]?.isClassic == false { return joiner.refusal(.unknownMemberID) }
         var draft = ConsumerGroupDraft(group)
         var member = draft[id] ?? ConsumerMember(id: id)
@@ -123,8 +128,9 @@ extension GroupMachine {
         return .rebalanceInProgress
     }
 
-    /// Whether a classic member must rejoin: the target assignment has changed or is about to, or the member
-    /// has partitions to revoke, or partitions that it waits for have been released.
+    /// Whether a member that uses the classic protocol must rejoin. It must if the target assignment has
+    /// changed or is about to change, if it has partitions to revoke, or if another member has released
+    /// partitions that it waits for.
     private func hasToJoin(
         _ member: ConsumerMember, _ group: ConsumerGroup, _ now: CoordinatorMoment
     ) -> Bool {

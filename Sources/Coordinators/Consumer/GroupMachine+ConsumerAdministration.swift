@@ -73,7 +73,8 @@ extension GroupMachine {
     /// Validates the member and epoch of an offset commit, transactional or not. Returns nil if it is
     /// allowed.
     func commitProblem(_ group: ConsumerGroup, _ one: Committer) -> ErrorCode? {
-        // Allow commits without a member: by administrators to an empty group, and in transactions.
+        // Two kinds of commit need no member: an administrator's commit to an empty group, and a
+        // transactional commit that names no member.
         if one.epoch < 0 && group.members.isEmpty || one.isInTransaction && !one.isNamed { return nil }
         guard let member = group.members[one.member] else { return .unknownMemberID }
         if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
@@ -94,8 +95,9 @@ extension GroupMachine {
         return epochProblem(member, request.memberEpoch)
     }
 
-    /// Deletes a consumer group's offsets that have expired (only of unsubscribed topics) or belong to
-    /// deleted topics. Deletes the group too if it has no members and no offsets left.
+    /// Deletes a consumer group's expired offsets and its offsets of deleted topics. An offset does not
+    /// expire while a member subscribes to its topic. Also deletes the group if it has no members and no
+    /// offsets left.
     func sweep(_ group: ConsumerGroup, _ now: CoordinatorMoment, _ effects: inout Effects) {
         effects.isAtomic = false
         let all = offsets.sorted(of: group.id)

@@ -45,7 +45,8 @@ extension GroupMachine {
         try require(request.instanceID != "", "InstanceId can't be empty.")
         try require(request.rackID != "", "RackId can't be empty.")
         let epoch = request.memberEpoch
-        // From version 1 on, the client generates its member ID, so it may be empty only in a version 0 join.
+        // The member ID may be empty only when joining with request version 0. From version 1 on, the client
+        // generates its own member ID.
         try require(
             !request.memberID.isEmpty || epoch == ConsumerMember.joiningEpoch && caller.version == 0,
             "MemberId can't be empty.")
@@ -53,9 +54,10 @@ extension GroupMachine {
         try require(
             epoch != ConsumerMember.pausingEpoch || request.instanceID != nil, "InstanceId can't be null.")
         if epoch == ConsumerMember.joiningEpoch {
-            // An incremental heartbeat with epoch 0 comes from a client that believes it is still a member.
-            // librdkafka sends one if the response to its leave arrives after it has subscribed again.
-            // INVALID_REQUEST is fatal for a consumer, whereas a fenced one rejoins with a full heartbeat.
+            // Epoch 0 means a join, but this request lacks the fields of a join: the client believes that it
+            // is still a member. librdkafka does this if it subscribes again before it gets the response to
+            // its leave. Return FENCED_MEMBER_EPOCH, which makes it rejoin. INVALID_REQUEST would be fatal
+            // for it.
             if request.rebalanceTimeoutMilliseconds == -1 && request.topicPartitions == nil {
                 throw GroupRefusal(
                     .fencedMemberEpoch,
@@ -112,10 +114,12 @@ extension GroupMachine {
         let isKnown = member.epoch == request.memberEpoch
         let next = draft.reconcile(updated, owned: owned)
         note(next, before: member, in: request.groupID, now)
-        // Creating or converting a group must be atomic: a crash must not leave half of the records.
+        // If the records create or convert the group, write them atomically, so that a crash cannot leave
+        // half a group.
         effects.isAtomic = consumerGroups[request.groupID] == nil
         effects.records += draft.records
-        // Send the assignment only if the member may not have it: on a join, a full request or a change.
+        // Send the assignment only if the member may not have it: the member is joining, the assignment has
+        // changed, or the request has all fields set, as it does after an error.
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
@@ -127,8 +131,9 @@ extension GroupMachine {
             assignment: isTold ? next.assigned.heartbeatAssignment : nil)
     }
 
-    /// Whether the response includes the assignment. Each change is sent twice, because the first response
-    /// may go to a delayed request that the client has already abandoned.
+    /// Whether this heartbeat response must include the member's assignment. A changed assignment (`hasNews`)
+    /// is sent in two responses in a row, because the first may answer a request that the client has given up
+    /// on.
     private func tells(_ key: MemberKey, _ hasNews: Bool) -> Bool {
         if hasNews {
             toldTwice.remove(key)
@@ -187,10 +192,11 @@ extension GroupMachine {
         GroupRefusal(.unknownMemberID, "Member \(id) is not a member of the group.")
     }
 
-    /// Throws FENCED_MEMBER_EPOCH unless `epoch` is the member's current epoch. The previous epoch is
-    /// accepted too if the member owns only assigned partitions: it has just missed a response. A static
-    /// member that has left temporarily has the lowest possible epoch, so it is always fenced and must
-    /// rejoin.
+    /// Throws FENCED_MEMBER_EPOCH unless `epoch` is the member's current epoch.
+    ///
+    /// The previous epoch is accepted too if all partitions in `owned` are still assigned to the member. In
+    /// that case the member has only missed a response. A static member that has left temporarily is stored
+    /// with epoch -2, so its heartbeats are always fenced and it must rejoin.
     private func fence(
         _ member: ConsumerMember, _ epoch: Int32, _ owned: PartitionSet?
     ) throws(GroupRefusal) {
@@ -228,7 +234,8 @@ extension GroupMachine {
         return try upgrade(classic, now, &effects)
     }
 
-    /// Updates the draft's subscribed topics, group epoch and target assignment, as far as they are stale.
+    /// Brings the pending changes in `draft` up to date. Looks up the subscribed topics, bumps the group
+    /// epoch if topics or subscriptions have changed, and computes a new target assignment if one is due.
     func bringUpToDate(
         _ draft: inout ConsumerGroupDraft, _ isNewSubscription: Bool, _ now: CoordinatorMoment
     ) {
@@ -247,9 +254,9 @@ extension GroupMachine {
         }
     }
 
-    /// Whether the target assignment may be computed again now. The cost grows with the number of members, so
-    /// a large group waits between computations and handles several joins and leaves at once. New members
-    /// have no partitions until then.
+    /// Whether enough time has passed to compute the group's target assignment again. The computation is
+    /// costly for a large group, so such a group pauses between computations, and one computation covers
+    /// several joins and leaves. A new member has no partitions until the next computation.
     func mayAssign(_ group: ConsumerGroup, _ now: CoordinatorMoment) -> Bool {
         guard let last = group.lastAssignment else { return true }
         let excess = Int64(group.members.count - settings.promptConsumerCount)

@@ -9,8 +9,8 @@ extension GroupMachine {
         let member: String
     }
 
-    /// The kinds of time-out of a member. They run independently, and each removes the member when it
-    /// expires.
+    /// The kinds of time-out that a consumer group member can have. They run independently of each other. The
+    /// member is removed when any of them expires.
     enum MemberWait: Hashable {
         /// Waits for the member's next heartbeat (session time-out).
         case session
@@ -112,7 +112,8 @@ extension GroupMachine {
     func wait(_ wait: MemberWait, _ key: MemberKey, _ timeout: Int64, _ now: CoordinatorMoment) {
         let name = WaitKey(key: key, wait: wait)
         let deadline = now.deadline(after: timeout)
-        // Keep a timer that fires earlier, because it reschedules itself. A later one is superseded.
+        // If the existing timer fires before the new deadline, keep it: it will then reschedule itself for
+        // the deadline. Otherwise schedule a new timer, and the old one is ignored when it fires.
         if let timer = waits[name]?.timer, timer <= deadline {
             waits[name]?.deadline = deadline
         } else {
@@ -144,8 +145,9 @@ extension GroupMachine {
         remove([name.key.member], from: group, now, &effects)
     }
 
-    /// Starts the missing session and revocation time-outs of a group's members: after loading, and after the
-    /// log refused records that would have removed members.
+    /// Starts each member's session time-out and, if the member must revoke partitions, its rebalance
+    /// time-out. Time-outs that already run are left alone. Called after the group is loaded. Also called
+    /// after a failed append, so that a member whose removal was not written times out again.
     func beginSessions(_ group: ConsumerGroup, _ now: CoordinatorMoment) {
         for member in group.members.values.sorted(by: { $0.id < $1.id }) {
             let key = MemberKey(group: group.id, member: member.id)
@@ -176,7 +178,7 @@ extension GroupMachine {
         }
     }
 
-    /// The most changed topic names that a group tracks. Beyond that its regular expressions are matched
-    /// against all topics, which costs about the same.
+    /// The maximum number of changed topic names that a group remembers for matching against its regular
+    /// expressions. With more changes, the group matches all topics instead, which costs about the same.
     private static let changedNamesLimit = 1_000
 }

@@ -3,8 +3,8 @@ internal import KafkaProtocol
 internal import RecordFormat
 
 /// Online migration between group protocols (KIP-848). A classic group becomes a consumer group when the
-/// first member joins with ConsumerGroupHeartbeat, and a classic group again when the last such member
-/// leaves. The other members stay in the group and keep their partitions.
+/// first member joins with ConsumerGroupHeartbeat. It becomes a classic group again when the last such member
+/// leaves. In both conversions, the other members stay in the group and keep their partitions.
 extension GroupMachine {
     /// A classic member with its decoded subscription and assignment.
     private struct Conversion {
@@ -108,7 +108,8 @@ extension GroupMachine {
             left.allSatisfy(\.isClassic), let chosen = Self.commonProtocol(left)
         else { return nil }
         let value = GroupMetadataValue(
-            // A nil leader marks the group as converted, so that it rebalances even after a reload.
+            // The record has members but no leader. That tells a coordinator that loads the record later that
+            // the group was converted and needs a rebalance.
             protocolType: Self.consumerType, generation: group.epoch, protocol: chosen, leader: nil,
             currentStateTimestamp: now.wallClockMilliseconds,
             members: left.map { member in

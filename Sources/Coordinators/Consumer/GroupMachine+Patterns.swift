@@ -4,8 +4,8 @@ internal import KafkaProtocol
 /// Subscriptions by regular expression (KIP-848). The coordinator resolves them, so that all members agree on
 /// the matching topics.
 extension GroupMachine {
-    /// The most steps that matching an expression against all topic names may take: about 0.1 seconds. A
-    /// typical name takes a few dozen steps.
+    /// The maximum number of steps for matching one regular expression against all topic names. This many
+    /// steps take about 0.1 seconds. A typical name takes a few dozen steps.
     private static let costLimit = 20_000_000
 
     /// Finds and records the topics that match a regular expression, unless the group already knows it.
@@ -43,7 +43,8 @@ extension GroupMachine {
         }
         if draft.group.changedNames?.isEmpty == true { return }
         for pattern in draft.patternCounts.keys.sorted() {
-            // Skip an expression that does not compile: Kafka may have stored syntax that dmq lacks.
+            // Skip an expression that does not compile. If Kafka ran this cluster before, it may have stored
+            // an expression with syntax that dmq does not support.
             guard var compiled = try? TopicPattern(pattern) else { continue }
             let known = draft.patterns[pattern]
             var names = known ?? []

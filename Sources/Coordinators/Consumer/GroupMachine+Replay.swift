@@ -6,7 +6,8 @@ extension GroupMachine {
         let id = record.group
         if let group = consumerGroups[id] {
             group.apply(record)
-            // The tombstone of the group epoch is the last one, and deletes the group.
+            // When a group is deleted, the tombstone for its epoch record is written last. Remove the group
+            // now.
             if case .group(_, nil) = record {
                 consumerGroups[id] = nil
                 if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }

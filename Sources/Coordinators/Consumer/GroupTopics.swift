@@ -27,10 +27,11 @@ public struct OwnGroupSettings: Hashable, Sendable {
     }
 }
 
-/// The group coordinator's view of the cluster: topics and the settings of groups. When topics change, the
-/// owner must call `GroupMachine.topicsChanged`.
+/// Gives the group coordinator access to the cluster's topics and to per-group settings. The code that
+/// provides it must call `GroupMachine.topicsChanged` whenever topics change.
 public protocol GroupEnvironment: AnyObject {
-    /// Increases with every metadata change. Stored with the topics that a regular expression matched.
+    /// The version of the cluster metadata, which increases with every change. It is written into the record
+    /// that lists the topics matching a regular expression.
     var version: Int64 { get }
     func topic(named name: String) -> GroupTopic?
     func topic(id: TopicID) -> GroupTopic?

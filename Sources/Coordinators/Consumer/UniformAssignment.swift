@@ -4,8 +4,9 @@ internal import RecordFormat
 /// The uniform assignor, which is balanced and sticky: a partition stays with its member unless the balance
 /// requires a move.
 ///
-/// In the result, no member has two more partitions than another member that could take one of them. With
-/// equal subscriptions, the members' partition counts differ by at most one.
+/// Balanced means that no partition could move to another subscriber that has at least two partitions fewer
+/// than the partition's owner. If all members have the same subscription, their partition counts therefore
+/// differ by at most one.
 struct UniformAssignment {
     private let subject: AssignmentSubject
     private(set) var result: [PartitionSet]
@@ -41,8 +42,8 @@ struct UniformAssignment {
         result[member].remove(subject.topics[topic].id, Int32(partition))
     }
 
-    /// Keeps each partition with its previous member, if it still exists and the member still subscribes to
-    /// it.
+    /// Gives each partition back to its previous owner, provided that the partition still exists and the
+    /// owner still subscribes to the topic.
     private mutating func keep() {
         for (member, one) in subject.members.enumerated() {
             for topic in subject.subscriptions[one.subscription] {
@@ -56,8 +57,9 @@ struct UniformAssignment {
         }
     }
 
-    /// With equal subscriptions, unassigns the partitions that members have above their even share. If the
-    /// partitions do not divide evenly, the members with the most keep one extra.
+    /// Takes partitions away from members that have more than an even share. Used only if all members have
+    /// the same subscription. If the partitions do not divide evenly, the members with the most keep one
+    /// extra.
     private mutating func trim() {
         let total = subject.subscriptions[0].reduce(0) { $0 + owners[$1].count }
         let share = total / loads.count
@@ -89,7 +91,8 @@ struct UniformAssignment {
         for topic in topics where !readers[topic].isEmpty {
             let free = owners[topic].indices.filter { owners[topic][$0] == nil }
             if free.isEmpty { continue }
-            // With equal subscriptions, one queue of members ordered by load serves all topics.
+            // The queue orders the topic's subscribers by how many partitions they have. If all members have
+            // the same subscription, build it only once and reuse it for all topics.
             if subject.subscriptions.count > 1 || queue.count == 0 {
                 queue = DeadlineQueue()
                 for member in readers[topic] { queue.add(member, at: Int64(loads[member])) }

@@ -65,9 +65,10 @@ final class ClassicGroup {
     var hasNewMember = false
     var joinTimer: (serial: UInt64, kind: JoinTimer)?
     var syncTimer: UInt64?
-    /// Whether the log has a record of this group, so that deleting it needs a tombstone.
+    /// Whether the log has a record of this group. If so, deleting the group requires a tombstone.
     var isRecorded = false
-    /// Whether the group was loaded from the record of a converted consumer group, and so needs a rebalance.
+    /// Whether the group needs a rebalance because it was converted from a KIP-848 consumer group. The record
+    /// of such a group has members but no leader.
     let isUndivided: Bool
 
     init(_ id: String, _ now: CoordinatorMoment) {
@@ -200,7 +201,8 @@ final class ClassicGroup {
         members[place].joining = token
     }
 
-    /// Removes and returns the token of a member's waiting JoinGroup request, if any.
+    /// Removes a member's waiting JoinGroup request, and returns the handle for responding to it. Returns nil
+    /// if the member at index `place` has no waiting request.
     func takeJoining(_ place: Int) -> ReplyToken? {
         guard let token = members[place].joining else { return nil }
         members[place].joining = nil

@@ -32,7 +32,8 @@ struct ClassicMember {
     var syncing: ReplyToken?
     /// When the member's session expires unless a heartbeat arrives, in monotonic milliseconds.
     var deadline: Int64 = 0
-    /// When the member's active session timer fires. Timers with any other time are stale and are ignored.
+    /// The time at which the member's current session timer fires. Timers are never cancelled, so a timer
+    /// that was scheduled for any other time is outdated and is ignored.
     var timer: Int64?
 
     func metadata(_ name: String?) -> [UInt8] { protocols.first { $0.name == name }?.metadata ?? [] }

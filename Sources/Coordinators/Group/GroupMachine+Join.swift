@@ -1,7 +1,8 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// A JoinGroup request in normalized form, with its caller and reply token.
+/// A JoinGroup request in a form that is the same for all request versions, with the client that sent it and
+/// the handle for responding to it.
 struct Joiner {
     let groupID: String
     let memberID: String
@@ -35,8 +36,8 @@ struct Joiner {
     /// A new unique member ID: the instance ID or client ID, followed by a random UUID.
     var newID: String { "\(instanceID ?? caller.clientID)-\(random.hyphenated)" }
 
-    /// Whether a first join gets MEMBER_ID_REQUIRED, so that the client joins again with its new ID
-    /// (KIP-394).
+    /// Whether the client expects a join in two steps (KIP-394). Its first JoinGroup then fails with
+    /// MEMBER_ID_REQUIRED and returns a member ID, and the client joins again with that ID.
     var knowsPendingJoins: Bool { caller.version >= 4 && instanceID == nil }
 
     func member(_ id: String) -> ClassicMember {
@@ -72,12 +73,13 @@ extension UniqueID {
 
 /// Handling of JoinGroup for classic groups.
 extension GroupMachine {
-    /// The session time-out in milliseconds of a new member that waits for its first JoinGroup response, and
-    /// so cannot send heartbeats.
+    /// The session time-out, in milliseconds, that applies to a new member until it gets its first JoinGroup
+    /// response. It is long because the member cannot send heartbeats before that response.
     static let newMemberTimeout: Int64 = 300_000
 
     /// Handles a JoinGroup request.
-    /// - Returns: the response if it is immediate; nil if it is sent through the reply token, now or later.
+    /// - Returns: the response for the caller to send. Nil if the response goes out through `effects`
+    ///   instead, either now or when the other members have joined.
     func join(
         _ joiner: Joiner, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse? {
@@ -144,7 +146,8 @@ extension GroupMachine {
         _ group: ClassicGroup, _ joiner: Joiner, _ now: CoordinatorMoment, _ effects: inout Effects
     ) -> JoinGroupResponse? {
         if group.pendingJoins[joiner.memberID] != nil {
-            // Static members never get MEMBER_ID_REQUIRED, so a pending member ID cannot be theirs.
+            // This member ID was handed out with MEMBER_ID_REQUIRED. Static members never get that error, so
+            // a static member cannot own the ID.
             if joiner.instanceID != nil { return joiner.refusal(.unknownMemberID) }
             add(group, joiner.memberID, joiner, now, &effects)
             return nil
@@ -203,7 +206,7 @@ extension GroupMachine {
     ) -> JoinGroupResponse? {
         let old = group.members[place]
         let oldLeader = group.leaderID ?? ""
-        // Fence the requests that still wait under the old member ID.
+        // If a JoinGroup or SyncGroup of the old member ID is still waiting, fail it with FENCED_INSTANCE_ID.
         if let token = group.takeJoining(place) {
             effects.answer(token, .join(JoinGroupResponse(errorCode: .fencedInstanceID, memberID: old.id)))
         }
@@ -226,8 +229,9 @@ extension GroupMachine {
             if joiner.caller.version >= 9 {
                 response.skipAssignment = group.leaderID == id
             } else {
-                // Older clients lack skipAssignment. Report the old leader ID, so that the member does not
-                // consider itself the leader and compute an assignment that would be ignored.
+                // Before version 9, the response cannot tell a leader to skip the assignment. Name the
+                // leader's old member ID instead. The member then does not take itself for the leader, and
+                // computes no assignment, which the stable group would ignore.
                 response.leader = oldLeader
                 response.members = []
             }

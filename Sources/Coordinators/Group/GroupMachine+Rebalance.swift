@@ -39,7 +39,7 @@ extension GroupMachine {
             guard let token = group.members[place].syncing else { continue }
             group.update(place) { $0.syncing = nil }
             effects.answer(token, .sync(SyncGroupResponse(errorCode: .rebalanceInProgress)))
-            // Restart the session, because it could not expire while the SyncGroup request was waiting.
+            // Restart the member's session time-out. It was suspended while the SyncGroup request waited.
             touch(group, place, group.members[place].sessionTimeout, now)
         }
     }
@@ -136,7 +136,8 @@ extension GroupMachine {
             isNeeded = $0.timer.map { $0 > deadline } ?? true
             if isNeeded { $0.timer = deadline }
         }
-        // No new timer is needed if the existing one fires earlier, because that one reschedules itself.
+        // Schedule a timer only if there is none that fires by the deadline. An earlier timer is enough,
+        // because it reschedules itself when it finds that the deadline has moved.
         if isNeeded { schedule(.session(group: group.id, member: group.members[place].id), at: deadline) }
     }
 

@@ -9,17 +9,20 @@ public final class GroupMachine: CoordinatorMachine {
     public typealias Request = GroupRequest
     /// The records that the group coordinator writes to `__consumer_offsets`.
     public typealias Record = GroupRecord
-    /// The group coordinator gives no orders to other components.
+    /// The type of the tasks that a coordinator hands to the broker. The group coordinator has no such tasks.
     public typealias Order = Never
 
     /// The coordinator's settings. They may change at any time; running timers keep their deadlines.
     public var settings: GroupSettings
-    /// Classic groups by ID, including groups that only store offsets. No ID is also in `consumerGroups`.
+    /// The classic groups by group ID, including groups that only store offsets. A group ID is either here or
+    /// in `consumerGroups`, never in both.
     var groups: NameDictionary<ClassicGroup> = [:]
     var consumerGroups: NameDictionary<ConsumerGroup> = [:]
-    /// The running time-outs of consumer group members: each one's deadline, and when its timer fires.
+    /// The running time-outs of consumer group members. `deadline` is when the time-out expires. `timer` is
+    /// when its scheduled timer fires, which is earlier if the deadline has since been extended.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
-    /// The consumer group members that have been sent their current assignment twice, and need it no more.
+    /// The consumer group members whose heartbeat responses can omit the assignment. Each new assignment is
+    /// sent twice in case one response is lost, and these members have been sent theirs twice.
     var toldTwice: Set<MemberKey> = []
     let surroundings: any GroupEnvironment
     var offsets = OffsetTable()
@@ -66,7 +69,7 @@ public final class GroupMachine: CoordinatorMachine {
         }
     }
 
-    /// The placeholder time that is used while the log is replayed.
+    /// A dummy value for the current time, used while the log is replayed.
     private static let loading = CoordinatorMoment(monotonicMilliseconds: 0, wallClockMilliseconds: 0)
 
     public func appended(_ records: [GroupRecord], _ now: CoordinatorMoment) {
@@ -89,7 +92,8 @@ public final class GroupMachine: CoordinatorMachine {
         if let group = groups[id], !group.members.isEmpty || value.members.isEmpty {
             group.isRecorded = true
         } else {
-            // The record converts a consumer group into this classic group.
+            // The record has members that no classic group in memory has, so it was written to convert a
+            // consumer group into a classic group.
             adopt(ClassicGroup(id, value), now)
         }
     }
@@ -123,26 +127,29 @@ public final class GroupMachine: CoordinatorMachine {
     private func forget(_ id: String, _ now: CoordinatorMoment) {
         guard let group = groups.removeValue(forKey: id) else { return }
         group.transition(to: .dead, now)
-        // If offsets remain, keep an empty group for them.
+        // If the deleted group still has offsets, create an empty group to hold them.
         if offsets.hasAny(of: id) { groups[id] = ClassicGroup(id, now) }
     }
 
-    /// Returns a no-op record if `response` would do harm coming from a deposed coordinator, which cannot
-    /// commit the record. It is a tombstone for partition -1, for which no offset is ever committed.
+    /// Returns a no-op record that must be committed before `response` is sent, or nil if none is needed. The
+    /// commit proves that this broker is still the coordinator. That is required for responses that would do
+    /// harm if they were based on outdated state. The record is a tombstone for the offset of partition -1,
+    /// which never exists.
     public func proofOfLeadership(for response: GroupResponse, to request: GroupRequest) -> GroupRecord? {
         let isFinal =
             switch request {
-            // An outdated offset would make the consumer repeat the output of committed transactions.
+            // A fetch of stable offsets must be current. With an outdated offset, the consumer would process
+            // records again whose transaction has already been committed.
             case .fetch(_, let requireStable): requireStable
-            // A deposed coordinator could wrongly report that there is nothing to delete.
+            // A former coordinator with outdated state could wrongly report that there is nothing to delete.
             case .delete, .deleteOffsets: true
             default: Self.fencesStaticMember(response)
             }
         return isFinal ? .offset(OffsetKey(group: "", topic: "", partition: -1), nil) : nil
     }
 
-    /// Whether the response fences a static member. That is fatal for the client, which would rejoin after
-    /// other errors.
+    /// Whether the response rejects a static member because another member has its instance ID. Clients treat
+    /// these errors as fatal, whereas they rejoin after other errors.
     private static func fencesStaticMember(_ response: GroupResponse) -> Bool {
         let code: ErrorCode? =
             switch response {
@@ -167,7 +174,8 @@ public final class GroupMachine: CoordinatorMachine {
                 beginSessions(group, now)
             }
             guard case .classicGroup(let id, _?) = record, let group = groups[id] else { continue }
-            // The assignment was not stored and a restart would lose it, so rebalance rather than use it.
+            // The group's record could not be written, so a restart would lose the new assignment. Start a
+            // rebalance instead of letting the members use that assignment.
             if group.state == .stable { prepareRebalance(group, now, &effects) }
         }
     }
@@ -232,7 +240,8 @@ public final class GroupMachine: CoordinatorMachine {
 
     func schedule(_ timer: GroupTimer, at deadline: Int64) { deadlines.add(timer, at: deadline) }
 
-    /// Returns a new serial number for a timer, so that a cancelled timer can be recognized when it fires.
+    /// Returns a new serial number for a timer. The group stores the number of its current timer, so a timer
+    /// that fires with another number is known to be outdated.
     func takeSerial() -> UInt64 {
         nextSerial += 1
         return nextSerial

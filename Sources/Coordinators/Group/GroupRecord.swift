@@ -67,8 +67,8 @@ public struct TransactionEnd: Hashable, Sendable {
     public let isCommit: Bool
     /// The epoch of the transaction coordinator that sent the marker.
     public let coordinatorEpoch: Int32
-    /// The transaction version (KIP-890), which determines how the marker's producer epoch is validated: see
-    /// `ProducerStates.checkMarker`.
+    /// The transaction version (KIP-890). With version 2, the marker that ends an open transaction must have
+    /// a higher producer epoch than the transaction's records.
     public let transactionVersion: Int16
 
     public init(

@@ -65,7 +65,8 @@ public enum GroupRequest: CoordinatorRequest {
         }
     }
 
-    /// Whether the request may need a new member ID, so that the caller must supply random bits.
+    /// Whether handling the request may create a member ID. If so, random bits for that ID must be passed in
+    /// with the request.
     public var needsName: Bool {
         switch self {
         case .join, .consumerHeartbeat: true

@@ -29,12 +29,13 @@ public struct GroupSettings: Hashable, Sendable {
     public var mayUpgrade = true
     public var mayDowngrade = true
 
-    /// Consumer groups of up to this size get a new assignment at once after each change. Each further member
-    /// adds a millisecond between assignments, so that 1,000 simultaneous joins do not cause 1,000 of them.
+    /// The largest consumer group whose assignment is recomputed immediately after every change. A larger
+    /// group pauses between computations, one millisecond for each member above this number. That way 1,000
+    /// members that join at once do not cause 1,000 computations.
     public var promptConsumerCount = 100
 
-    /// The maximum number of pending transactional offsets, over all groups of the partition. 100,000 of them
-    /// take about 30 MB.
+    /// The maximum number of offsets that open transactions may hold uncommitted, summed over all groups in
+    /// one partition of `__consumer_offsets`. 100,000 such offsets take about 30 MB.
     public var maximumPendingOffsets = 100_000
 
     /// The maximum number of groups per partition. Further groups are refused with POLICY_VIOLATION.

@@ -5,13 +5,14 @@ internal import KafkaProtocol
 extension GroupMachine {
     /// Deletes a group's expired offsets, and the group itself if it is empty and has no offsets left.
     ///
-    ///     the group                    an offset's retention time starts
-    ///     only stores offsets          at its commit
-    ///     has no members               when the last member left, or at its commit if that is unknown
-    ///     is stable, of consumers      at its commit, if no member subscribes to the topic
-    ///     any other                    never: the offset does not expire
+    /// When an offset's retention time starts depends on the group:
+    /// - In a group that only stores offsets, it starts at the offset's commit.
+    /// - In a group whose members have all left, it starts when the last member left. If that time is
+    ///   unknown, it starts at the commit.
+    /// - In a stable group of consumers, it starts at the commit. Offsets of subscribed topics do not expire.
+    /// - In any other group, offsets do not expire.
     ///
-    /// An expiry time set by the client replaces the retention time, under the same conditions.
+    /// If the client set an expiry time, that replaces the retention time for an offset that can expire.
     func sweep(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
         if let group = consumerGroups[id] { return sweep(group, now, &effects) }
         guard let group = groups[id] else { return }
@@ -62,8 +63,9 @@ extension GroupMachine {
         }
     }
 
-    /// Whether an offset belongs to a deleted topic that `forgetTopics` missed because the coordinator's
-    /// partition had no leader then. Offsets without a topic ID are kept: their topic may never have existed.
+    /// Whether an offset belongs to a deleted topic. Such offsets are normally removed with the topic, but
+    /// they remain if their partition of `__consumer_offsets` had no leader at that time. Returns false for
+    /// an offset without a topic ID, because it may have been committed for a topic that does not exist yet.
     func isLeftOver(_ key: OffsetKey, _ committed: CommittedOffset) -> Bool {
         committed.topicID != .none && isOfDeletedTopic(key.topic, committed)
     }

@@ -103,7 +103,8 @@ extension GroupMachine {
 
     private func topicID(_ name: String) -> TopicID { surroundings.topic(named: name)?.id ?? .none }
 
-    /// Adds the record for one committed offset, unless its metadata is too large.
+    /// Adds the record for one committed offset to `effects`. Returns an error code instead if the offset's
+    /// metadata is too large.
     /// - Parameter producer: the producer of a transactional commit; nil for a commit that applies at once.
     private func take(
         _ committed: CommittedOffset, _ key: OffsetKey, by producer: CoordinatorProducer?,
@@ -128,7 +129,8 @@ extension GroupMachine {
         if !one.isNamed { return one.isInTransaction ? nil : .unknownMemberID }
         if let problem = group.problem(one.member, one.instance) { return problem }
         if one.epoch != group.generation { return .illegalGeneration }
-        // The member has not received this generation's assignment, so its offsets are from the previous one.
+        // Refuse the commit while the group waits for its new assignment. The member's offsets are for the
+        // partitions that it had in the previous generation.
         if !one.isInTransaction && group.state == .completingRebalance { return .rebalanceInProgress }
         if let place = group.members.place(of: one.member) {
             touch(group, place, group.members[place].sessionTimeout, now)

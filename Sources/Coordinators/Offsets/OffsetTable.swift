@@ -3,8 +3,9 @@ internal import RecordFormat
 
 /// The committed offsets of groups, and the pending offsets of open transactions.
 ///
-/// For each key, the record that is last in the log wins, as in compaction. So a transactional offset never
-/// replaces an offset that was written after it, even if the transaction commits later.
+/// If a group has several offset records for one partition, the record that is last in the log wins, as in
+/// log compaction. So an offset from a transaction never replaces an offset that was written after it, even
+/// if the transaction commits later.
 struct OffsetTable {
     /// A group's offsets by topic name and partition. Topics without offsets have no entry.
     typealias Topics = NameDictionary<[Int32: CommittedOffset]>
@@ -23,11 +24,13 @@ struct OffsetTable {
     private var groups: NameDictionary<Topics> = [:]
     /// The pending offsets of open transactions, by producer ID. Producers without any have no entry.
     private var pending: [ProducerID: [OffsetKey: Pending]] = [:]
-    /// The number of open transactions with a pending offset, by group and partition. Never holds a zero.
+    /// How many open transactions hold an uncommitted offset, by group ID and topic partition. An entry is
+    /// removed when its count reaches zero.
     private var pendingCounts: NameDictionary<[Place: Int]> = [:]
     /// The total number of pending transactional offsets.
     private(set) var pendingCount = 0
-    /// The sequence number, in log order, of the latest commit of each key that also has a pending offset.
+    /// The position in log order (a counter) of each key's latest committed offset. Kept only while an open
+    /// transaction also has an offset for the key, to decide which of the two is newer when it commits.
     private var orders: [OffsetKey: UInt64] = [:]
     private var nextOrder: UInt64 = 0
 
@@ -121,7 +124,8 @@ struct OffsetTable {
         return held.keys.sorted { ($0.group, $0.topic, $0.partition) < ($1.group, $1.topic, $1.partition) }
     }
 
-    /// Discards all pending offsets for a key, because a tombstone later in the log supersedes them.
+    /// Discards the offsets that open transactions hold for `key`. Called for a tombstone of the key, which
+    /// comes later in the log and so overrides them.
     private mutating func forgetPending(_ key: OffsetKey) {
         for producer in Array(pending.keys) where pending[producer]?.removeValue(forKey: key) != nil {
             if pending[producer]?.isEmpty == true { pending[producer] = nil }

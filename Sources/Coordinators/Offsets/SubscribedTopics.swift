@@ -20,7 +20,8 @@ extension ClassicGroup {
         if members.isEmpty { return .these([]) }
         var topics: NameSet = []
         for member in members.all {
-            // If no protocol is selected yet, use the member's preferred one: it lists the same topics.
+            // If the group has not selected a protocol yet, read the topics from the member's preferred
+            // protocol. All protocols of a member list the same topics.
             let metadata = protocolName.map(member.metadata) ?? member.protocols.first?.metadata ?? []
             guard let own = Self.topics(metadata) else { return .unknown }
             topics.formUnion(own)

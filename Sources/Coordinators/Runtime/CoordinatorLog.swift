@@ -27,12 +27,13 @@ public enum CoordinatorLogError: Error, Hashable, Sendable {
 public protocol CoordinatorLog: AnyObject {
     /// The offset up to which the log is committed.
     var highWatermark: Offset { get }
-    /// Whether other brokers have replicas. If so, one of them may have become leader without this one
-    /// knowing.
+    /// Whether the partition has replicas on other brokers. If so, another broker may have become the leader
+    /// without this broker knowing.
     var isReplicated: Bool { get }
 
-    /// Appends the records as one atomic batch, which is only queued when this returns. The runtime learns of
-    /// the commit through `CoordinatorRuntime.advance`, and of a loss through `CoordinatorRuntime.end`.
+    /// Appends the records as one atomic batch. On return, the write is only queued.
+    /// `CoordinatorRuntime.advance` is called once the batch is committed, and `CoordinatorRuntime.end` if it
+    /// is lost.
     ///
     /// - Returns: the offset after the last record.
     func append(

@@ -28,8 +28,8 @@ public enum CoordinatorBatchKind: Hashable, Sendable {
     case plain
     /// A transactional batch, whose records take effect when the producer's transaction commits.
     case transactional(CoordinatorProducer)
-    /// A control batch with the marker that ends a transaction. See `ProducerStates.checkMarker` for the
-    /// meaning of the version.
+    /// A control batch with the marker that ends a transaction. With `transactionVersion` 2 (KIP-890), the
+    /// marker must have a higher producer epoch than the records of the open transaction.
     case marker(CoordinatorProducer, transactionVersion: Int16)
 }
 
@@ -74,19 +74,22 @@ public struct CoordinatorMoment: Hashable, Sendable {
     func age(of timestamp: Int64) -> Int64 { wallClockMilliseconds.subtractingSaturated(timestamp) }
 }
 
-/// Identifies a request that waits for its response. Tokens are never reused.
+/// A handle for a request that waits for its response. The coordinator's state machine passes it back with
+/// the response, to say which request is answered. No value is used twice.
 public struct ReplyToken: Hashable, Sendable {
     public let rawValue: UInt64
 
     public init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// The output of one step of a coordinator's state machine: records to append, and responses and orders that
-/// are released once these records and all earlier ones are committed.
+/// The output of one step of a coordinator's state machine: records to append, responses to send, and tasks
+/// for the broker (`orders`). The responses and tasks wait until these records and all earlier ones are
+/// committed.
 public struct CoordinatorEffects<Record: CoordinatorRecord, Response: Sendable, Order: Sendable> {
     public var records: [Record] = []
     public var answers: [(token: ReplyToken, response: Response)] = []
-    /// Work for other components, such as writing transaction markers. Dropped if the append fails.
+    /// Tasks for the broker, such as writing transaction markers. They are dropped if `records` cannot be
+    /// appended.
     public var orders: [Order] = []
     /// Whether the records must be appended atomically. If false, they may be split into several batches.
     public var isAtomic = true
@@ -99,15 +102,15 @@ public struct CoordinatorEffects<Record: CoordinatorRecord, Response: Sendable, 
     }
 }
 
-/// The state machine of a coordinator for one partition of its topic. It is deterministic: time and
-/// randomness are arguments, and it does no input or output.
+/// The state machine of a group or transaction coordinator, for one partition of the coordinator's internal
+/// topic. It is deterministic: time and randomness are arguments, and it does no input or output.
 ///
-/// All persistent state is in the records, and replaying them in order restores it. Other state, such as
-/// waiting requests and timers, starts afresh after loading.
+/// All persistent state is in the partition's records, and replaying them in order restores it. Other state,
+/// such as waiting requests and timers, starts afresh after loading.
 public protocol CoordinatorMachine: AnyObject, SendableMetatype {
     associatedtype Request: CoordinatorRequest
     associatedtype Record: CoordinatorRecord
-    /// The work that the state machine hands to other components, such as writing transaction markers.
+    /// The type of the tasks that the state machine hands to the broker, such as writing transaction markers.
     associatedtype Order: Sendable
     typealias Effects = CoordinatorEffects<Record, Request.Response, Order>
 
@@ -134,8 +137,9 @@ public protocol CoordinatorMachine: AnyObject, SendableMetatype {
         _ request: Request, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects)
 
-    /// Returns a no-op record if `response` would do harm when based on outdated state, otherwise nil. The
-    /// response then waits until the record is committed, which a deposed coordinator cannot achieve.
+    /// Returns a no-op record that must be committed before `response` is sent, or nil if none is needed.
+    /// Only the partition's current leader can commit a record, so the commit proves that this coordinator
+    /// has not been replaced. Return a record for responses that would do harm if based on outdated state.
     func proofOfLeadership(for response: Request.Response, to request: Request) -> Record?
 
     /// Applies records that were appended to the log. They may not be committed yet.

@@ -2,21 +2,23 @@ internal import Base
 public import KafkaProtocol
 public import RecordFormat
 
-/// Runs a coordinator's state machine on the log of one partition of the coordinator's topic:
+/// Runs a coordinator's state machine on one partition of the coordinator's internal topic. Each request or
+/// timer goes through these steps:
 ///
-///     request, timer      the state machine produces records and responses
-///     append              the records are appended as a batch, and applied to the machine's state
-///     commit              the high watermark passes the records
-///     release             the responses are sent, in log order
+/// 1. The state machine produces records and responses.
+/// 2. The records are appended to the log as a batch, and applied to the machine's state.
+/// 3. The high watermark passes the records, which commits them.
+/// 4. The responses are sent, in log order.
 ///
 /// A response without records of its own also waits for earlier uncommitted records, because it may reflect
 /// them. So no client sees state that a crash could undo.
 ///
-/// Some responses need a proof of leadership: the commit of a record appended after their request arrived.
-/// One proof is in flight at a time, and all responses that arise meanwhile share the next one.
+/// Some responses may be sent only if this broker is still the partition's leader. To prove that, the runtime
+/// appends a no-op record after the request has arrived, and waits for its commit. Only one such "proof of
+/// leadership" is uncommitted at a time. All responses that need a proof in the meantime share the next one.
 ///
-/// Must be called on the lane that owns the partition. A runtime can be discarded at any time, because a new
-/// one reloads the state from the log.
+/// Call the runtime only on the lane (thread) that owns the partition. A runtime can be discarded at any
+/// time, because a new one reloads the state from the log.
 public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// The type of the state machine's requests.
     public typealias Request = Machine.Request
@@ -39,7 +41,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private struct Held {
         let endOffset: Offset
-        /// When the requests time out if the records are still uncommitted, in monotonic milliseconds.
+        /// The time, in monotonic milliseconds, at which the waiting requests fail if the log is still not
+        /// committed up to `endOffset`.
         let deadline: Int64?
         var answers: [(token: ReplyToken, response: Response)]
         let orders: [Machine.Order]
@@ -48,24 +51,30 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     public let machine: Machine
     public let log: any CoordinatorLog
     public private(set) var stage = Stage.loading
-    /// Executes an order of the state machine. Called once all records up to the order are committed.
+    /// Runs a task that the state machine hands to the broker, such as writing transaction markers. Called
+    /// once the records that were written before or with the task are committed.
     public var carryOutOrder: (Machine.Order) -> Void = { _ in }
-    /// The requests that have no response yet, by reply token.
+    /// The requests that have no response yet, keyed by the handle that identifies each to the state machine.
     private var waiting: [ReplyToken: Waiting] = [:]
-    /// The responses that wait for a commit, in log order. Entries before `firstHeld` are already released.
+    /// A queue of responses that wait for records to be committed, in log order. The queue begins at index
+    /// `firstHeld`; the entries before that have already been sent.
     private var held: [Held] = []
     private var firstHeld = 0
-    /// The number of entries in `held`, starting at `firstHeld`, whose requests have timed out.
+    /// How many entries at the front of the queue of waiting responses (`held`, from `firstHeld`) have timed
+    /// out.
     private var timedOutCount = 0
     /// The offset after the last record that was appended or replayed.
     private var endOffset = Offset.zero
     private var nextToken: UInt64 = 0
-    /// The end offset and commit deadline of the last proof of leadership (a no-op record) that was appended.
+    /// The last no-op record that was appended to prove that this broker is still the leader: the offset
+    /// after the record, and the time by which it must be committed.
     private var lastProof: (endOffset: Offset, deadline: Int64?)?
-    /// The next proof of leadership to append, with the responses that wait for it.
+    /// The next no-op record to append as proof that this broker is still the leader, together with the
+    /// responses that wait for its commit.
     private var nextProof: Machine.Effects?
 
-    /// The size of keys and values at which records that need not be atomic are split into another batch.
+    /// The batch size limit, in bytes of keys and values. Records that need not be written atomically are
+    /// split into several batches to stay within it.
     private let batchByteCount: Int
     private let commitMilliseconds: Int64?
 
@@ -123,7 +132,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     /// When `fireTimers` must next be called, in monotonic milliseconds; nil if there is no timer.
     public var nextDeadline: Int64? {
         guard stage == .active else { return nil }
-        // A queued proof is due at once unless one is in flight, whose deadline `commitDeadline` covers.
+        // A no-op record that proves leadership is waiting to be appended. It is due immediately, unless the
+        // previous such record is still uncommitted. In that case `commitDeadline` provides the wake-up.
         if nextProof != nil && !isProving { return .min }
         guard let commitDeadline else { return machine.nextDeadline }
         return min(commitDeadline, machine.nextDeadline ?? .max)
@@ -133,7 +143,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         firstHeld + timedOutCount < held.count ? held[firstHeld + timedOutCount].deadline : nil
     }
 
-    /// Handles everything that is due: commit time-outs, proofs of leadership and the machine's timers.
+    /// Does all work that is due. Fails requests whose records were not committed in time, appends a waiting
+    /// no-op record that proves leadership, and fires the state machine's timers.
     public func fireTimers(_ now: CoordinatorMoment) {
         refuseOverdue(now)
         continueProofs(now)
@@ -182,9 +193,9 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    /// The no-op record that must be committed before these responses are sent; nil if none is needed.
-    /// Earlier records do not prove leadership: followers may have acknowledged them before a new leader was
-    /// elected.
+    /// Returns a no-op record whose commit proves that this broker is still the leader, if a response in
+    /// `effects` needs that proof; otherwise nil. The commit of an earlier record would not prove it, because
+    /// followers may have acknowledged that record before a new leader was elected.
     private func proofOfLeadership(for effects: Machine.Effects) -> Machine.Record? {
         for answer in effects.answers {
             guard let request = waiting[answer.token]?.request else { continue }
@@ -197,8 +208,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private var isProving: Bool { lastProof.map { log.highWatermark < $0.endOffset } ?? false }
 
-    /// Appends the next proof of leadership once the previous one is committed. If the previous one has timed
-    /// out, fails the requests that wait for the next.
+    /// Appends the next no-op record that proves leadership, once the previous such record is committed. If
+    /// the previous record was not committed in time, fails the requests that wait for the next one.
     private func continueProofs(_ now: CoordinatorMoment) {
         guard stage == .active, nextProof != nil else { return }
         if !isProving, let next = nextProof.take() {
@@ -239,7 +250,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
         }
     }
 
-    /// Releases the responses and orders whose records are committed. Call it when the high watermark moves.
+    /// Sends the responses, and starts the state machine's tasks, whose records are now committed. Call this
+    /// method when the high watermark advances.
     public func advance() {
         if stage != .active { return }
         let committed = log.highWatermark
@@ -268,7 +280,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     private func release(_ answers: [(token: ReplyToken, response: Response)], _ orders: [Machine.Order]) {
         for answer in answers {
-            // A reply callback may have ended the runtime, which has then answered all waiting requests.
+            // The callback for an earlier response may have called `end`, which answers all waiting requests.
             guard stage == .active else { return }
             guard let one = waiting.removeValue(forKey: answer.token) else {
                 invariantFailed("a request that was answered twice, or never made")
@@ -279,7 +291,7 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
     }
 
     private func refuse(_ token: ReplyToken, _ code: ErrorCode) {
-        // A failed append may already have ended the runtime, which has then answered this request.
+        // A failed append may have led to a call of `end`, which has then already answered this request.
         guard stage == .active else { return }
         guard let one = waiting.removeValue(forKey: token) else {
             invariantFailed("a request that was answered twice, or never made")
@@ -289,8 +301,8 @@ public final class CoordinatorRuntime<Machine: CoordinatorMachine> {
 
     // MARK: End
 
-    /// Stops the runtime, because the leadership or appended records were lost. All waiting requests get
-    /// `code` in order of arrival, and so do all later requests.
+    /// Stops the runtime, because this broker is no longer the leader or appended records were lost. All
+    /// waiting requests fail with `code`, in order of arrival. All later requests fail with it too.
     public func end(_ code: ErrorCode) {
         if case .ended = stage { return }
         stage = .ended(code)

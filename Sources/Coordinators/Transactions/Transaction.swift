@@ -6,13 +6,15 @@ public import RecordFormat
 public struct Transaction: Hashable, Sendable {
     public let id: String
     public var producerID: ProducerID
-    /// The producer ID that was replaced when its epochs were exhausted; `.none` if that never happened.
+    /// The producer ID that this transactional ID had before the current one; `.none` if there was none. A
+    /// producer ID is replaced when its 16-bit epoch cannot be increased any further.
     public var previousProducerID = ProducerID.none
-    /// The producer ID to use after the ending transaction, if the epochs are exhausted; otherwise `.none`.
+    /// The new producer ID that takes effect when the current transaction is complete. Set only if the
+    /// current ID's epoch cannot be increased any further; otherwise `.none`.
     public var nextProducerID = ProducerID.none
     public var producerEpoch: ProducerEpoch
-    /// The epoch before the last bump, to recognize a retry by a producer that missed the new epoch. Kept
-    /// only in memory, as in Kafka.
+    /// The producer epoch before its last increase. A producer that missed the response with the new epoch
+    /// retries with this one. Kept only in memory, as in Kafka.
     public var lastProducerEpoch = ProducerEpoch.none
     public var timeoutMilliseconds: Int32
     public var state = TransactionState.empty
@@ -56,8 +58,8 @@ public struct Transaction: Hashable, Sendable {
 
     var producer: CoordinatorProducer { CoordinatorProducer(id: producerID, epoch: producerEpoch) }
 
-    /// The producer ID and epoch with which a client of transaction version 2 continues. It gets them in the
-    /// EndTxn response, before the markers are written.
+    /// The producer ID and epoch that the client uses for its next transaction, under transaction version 2
+    /// (KIP-890). The client gets them in the EndTxn response, before the transaction's markers are written.
     var successor: CoordinatorProducer {
         nextProducerID == .none
             ? producer : CoordinatorProducer(id: nextProducerID, epoch: ProducerEpoch(0))
@@ -65,11 +67,13 @@ public struct Transaction: Hashable, Sendable {
 
     /// The highest producer epoch. It is used only for fencing, and never given to a producer.
     static let lastEpoch = Int16.max
-    /// Whether `epoch` cannot be bumped for a producer any more, so that a new producer ID is needed.
+    /// Whether `epoch` is the last epoch that a producer may be given, or higher. The producer then needs a
+    /// new producer ID instead of a higher epoch.
     static func isExhausted(_ epoch: ProducerEpoch) -> Bool { epoch.rawValue >= lastEpoch - 1 }
     var isExhausted: Bool { Self.isExhausted(producerEpoch) }
 
-    /// The producer epoch plus one, capped at `lastEpoch`, which a log written by Kafka may already contain.
+    /// The producer epoch plus one, but at most `lastEpoch`. The cap prevents an overflow, because a log
+    /// written by Kafka may already contain that epoch.
     private var nextEpoch: ProducerEpoch {
         ProducerEpoch(producerEpoch.rawValue == Self.lastEpoch ? Self.lastEpoch : producerEpoch.rawValue + 1)
     }
@@ -107,7 +111,8 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// Returns the state after InitProducerId with a new producer ID, because the epochs are exhausted.
+    /// Returns the state after an InitProducerId request that assigns a new producer ID, because the old ID's
+    /// epoch cannot be increased any further.
     ///
     /// - Parameter isKnown: whether the request contained the producer's current ID and epoch.
     func begun(
@@ -155,7 +160,8 @@ public struct Transaction: Hashable, Sendable {
         return result
     }
 
-    /// Returns the state PrepareAbort with a bumped epoch that no client is given, which fences the producer.
+    /// Returns the state that aborts the transaction and fences its producer: PrepareAbort with the next
+    /// producer epoch. No client is given that epoch, so all further requests of the producer are refused.
     func fenced(_ now: CoordinatorMoment) -> Transaction {
         var result = becoming(.prepareAbort, now)
         result.producerEpoch = nextEpoch

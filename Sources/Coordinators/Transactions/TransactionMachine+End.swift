@@ -1,23 +1,29 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Handling of EndTxn. The result depends on the transaction's state and the client's transaction version
-/// ("decided": the commit or abort starts; "done": success without a change):
+/// Handling of EndTxn. The result depends on the transaction's state, on whether the client asks for a commit
+/// or an abort, and on the client's transaction version:
 ///
-///     state            client of version 1              client of version 2 (KIP-890)
-///                      commit         abort             commit         abort
-///     Ongoing          decided        decided           decided        decided
-///     Empty            invalid state  invalid state     invalid state  decided, no markers
-///     PrepareCommit    concurrent     invalid state     concurrent     invalid state
-///     PrepareAbort     invalid state  concurrent        invalid state  concurrent
-///     CompleteCommit   done           invalid state     invalid state  decided, no markers
-///       on a retry                                      done           invalid state
-///     CompleteAbort    invalid state  done              invalid state  decided, no markers
-///       on a retry                                      invalid state  done
+///     state            client of version 1     client of version 2 (KIP-890)
+///                      commit      abort       commit      abort
+///     Ongoing          start       start       start       start
+///     Empty            invalid     invalid     invalid     start, no markers
+///     PrepareCommit    busy        invalid     busy        invalid
+///     PrepareAbort     invalid     busy        invalid     busy
+///     CompleteCommit   done        invalid     invalid     start, no markers
+///       on a retry                             done        invalid
+///     CompleteAbort    invalid     done        invalid     start, no markers
+///       on a retry                             invalid     done
 ///
-/// In version 1, several transactions share an epoch, so a retry cannot be distinguished from a delayed
-/// request. In version 2, each transaction ends with an epoch bump: a request with the previous epoch is a
-/// retry, one with the new epoch waits for the markers, and any other epoch is fenced.
+/// - start: the commit or abort begins. "No markers" means that the transaction has no partitions to mark.
+/// - done: the request succeeds and changes nothing.
+/// - busy: the error CONCURRENT_TRANSACTIONS.
+/// - invalid: the error INVALID_TXN_STATE.
+///
+/// In version 1, several transactions share a producer epoch, so a retry cannot be distinguished from a
+/// delayed request. In version 2, the end of each transaction increments the epoch. A request with the
+/// previous epoch is then a retry. A request with the new epoch waits until the markers are written. Any
+/// other epoch is fenced.
 extension TransactionMachine {
     func end(
         _ request: EndTxnRequest, _ clientVersion: Int16, _ fresh: ProducerID?, _ now: CoordinatorMoment,
@@ -63,7 +69,8 @@ extension TransactionMachine {
     private enum Claim {
         /// The request has the current producer epoch.
         case current
-        /// The request is a retry: it has the epoch from before the bump that the first attempt caused.
+        /// The request is a retry. The first attempt incremented the producer epoch, and the request still
+        /// has the epoch from before that.
         case again
     }
 
@@ -84,8 +91,9 @@ extension TransactionMachine {
     private func claimOfBumping(
         _ producer: CoordinatorProducer, _ transaction: Transaction
     ) -> Result<Claim, Refusal> {
-        // The producer already has the new epoch and aborts its next, still empty transaction. Let it wait
-        // for the markers; Kafka fences it in this case.
+        // The previous transaction's markers are still being written, and the producer already uses its new
+        // epoch to abort the next, empty transaction. Make the request wait. (Kafka fences the producer
+        // here.)
         if transaction.state.isPrepared && producer == transaction.successor {
             return .failure(Refusal(code: .concurrentTransactions))
         }
@@ -99,7 +107,8 @@ extension TransactionMachine {
         if producer.id != transaction.producerID {
             return .failure(Refusal(code: .invalidProducerIDMapping))
         }
-        // The highest epoch normally means fencing. It counts as a bump only if a next producer ID is set.
+        // A retry has an epoch one below the current one, because the first attempt incremented it. But if
+        // the current epoch is the maximum and no next producer ID is set, the increment came from fencing.
         let isBumped =
             Int32(epoch) == Int32(producer.epoch.rawValue) + 1
             && (epoch < Transaction.lastEpoch || transaction.nextProducerID != .none)

@@ -11,8 +11,8 @@ extension TransactionMachine {
         let deadline: Int64
     }
 
-    /// The maximum number of waiting requests per transactional ID. Normally there are one or two from the
-    /// client, and one for each partition.
+    /// The maximum number of requests per transactional ID that may wait for its transaction markers to be
+    /// written. Normally only one or two from the client wait, plus one for each partition that it writes to.
     private static let patientLimit = 100
 
     /// Queues a request until the markers of its transactional ID are written.
@@ -26,7 +26,7 @@ extension TransactionMachine {
         return true
     }
 
-    /// Fails the waiting requests of a transactional ID whose deadline has passed, with
+    /// Fails the overdue requests among those that wait for the markers of transactional ID `id`. They get
     /// CONCURRENT_TRANSACTIONS.
     func refuseImpatient(_ id: String, _ now: CoordinatorMoment, _ effects: inout Effects) {
         guard let waiting = patient[id] else { return }

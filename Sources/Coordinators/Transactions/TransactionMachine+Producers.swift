@@ -25,8 +25,8 @@ extension TransactionMachine {
             return begun(
                 Transaction(id, producerID: fresh, timeoutMilliseconds: timeout, now), &effects)
         }
-        // A request without a producer ID is a new producer. One with an ID and epoch must be the latest
-        // producer of this transactional ID (KIP-360).
+        // A request without a producer ID comes from a new producer. A request with a producer ID and epoch
+        // is accepted only from the latest producer of this transactional ID (KIP-360).
         let known =
             request.producerID == .none
             ? nil : CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch)
@@ -40,7 +40,8 @@ extension TransactionMachine {
         case .empty, .completeCommit, .completeAbort: break
         }
         if let known, known != transaction.producer {
-            // A retry by a producer that missed the response: return the same epoch without another bump.
+            // This is a retry by a producer that missed the response. Return the current epoch again, without
+            // incrementing it.
             return begun(
                 transaction.begun(
                     epoch: transaction.producerEpoch, lastEpoch: transaction.lastProducerEpoch,
@@ -59,10 +60,13 @@ extension TransactionMachine {
                 now), &effects)
     }
 
-    /// Whether `known` is the latest producer of the transactional ID, before or after its last epoch bump.
+    /// Whether the producer ID and epoch in `known` belong to the latest producer of the transactional ID.
+    /// The epoch from before the last increment counts too, because the producer may have missed the
+    /// response.
     private func isLast(_ known: CoordinatorProducer, _ transaction: Transaction) -> Bool {
         if known == transaction.producer || known == transaction.successor { return true }
-        // The previous epoch is invalid once a transaction is ongoing: the producer has used the new one.
+        // Accept the previous epoch only while no transaction is ongoing. An ongoing transaction shows that
+        // the producer has received the new epoch.
         guard transaction.state != .ongoing, transaction.lastProducerEpoch != .none,
             known.epoch == transaction.lastProducerEpoch
         else { return false }

@@ -8,7 +8,7 @@ public final class TransactionMachine: CoordinatorMachine {
     public typealias Request = TransactionRequest
     /// The records that the transaction coordinator writes to `__transaction_state`.
     public typealias Record = TransactionRecord
-    /// The transaction coordinator's orders to the broker: transaction markers to write.
+    /// The task that the transaction coordinator hands to the broker: writing a transaction's markers.
     public typealias Order = MarkerOrder
 
     struct Entry {
@@ -23,13 +23,15 @@ public final class TransactionMachine: CoordinatorMachine {
     /// The transactional IDs with an ongoing transaction.
     private var open: NameSet = []
     private var deadlines = DeadlineQueue<TransactionTimer>()
-    /// The IDs that the periodic checks have found and that still need handling: timed-out transactions in
-    /// `overdue`, expired transactional IDs in `silent`.
+    /// Transactional IDs that the periodic checks have found and that are not handled yet. `overdue` lists
+    /// IDs whose transaction has timed out. `silent` lists IDs that have been unused for so long that they
+    /// expire.
     private var overdue: [String] = []
     private var silent: [String] = []
     /// The requests that wait for a transaction's markers, by transactional ID, in order of arrival.
     var patient: NameDictionary<[PatientRequest]> = [:]
-    /// The requests that have finished waiting for markers and are ready to run, with the next one last.
+    /// Requests that waited for a transaction's markers and can now be handled. They are stored in reverse
+    /// order, so the last element runs next.
     private var resumed: [PatientRequest] = []
 
     public init(_ settings: TransactionSettings) { self.settings = settings }
@@ -103,9 +105,13 @@ public final class TransactionMachine: CoordinatorMachine {
         effects.answer(one.token, response)
     }
 
-    /// Returns a no-op record (a tombstone for the empty ID, which no producer has) for responses that a
-    /// deposed coordinator must not give: most errors are fatal for a producer, and it treats InitProducerId
-    /// and EndTxn results as final. Confirming partitions needs no proof, which would cost a write each time.
+    /// Returns a no-op record that must be committed before `response` is sent, or nil if none is needed. The
+    /// commit proves that this broker is still the coordinator. The record is a tombstone for the empty
+    /// transactional ID, which no producer has.
+    ///
+    /// The proof is needed for errors, because most are fatal for a producer, and for InitProducerId and
+    /// EndTxn results, because a producer treats them as final. It is not needed to confirm that partitions
+    /// are in a transaction, where it would cost a write each time.
     public func proofOfLeadership(
         for response: TransactionResponse, to request: TransactionRequest
     ) -> TransactionRecord? {
@@ -136,8 +142,9 @@ public final class TransactionMachine: CoordinatorMachine {
 
     // MARK: Outcomes
 
-    /// Writes the PrepareCommit or PrepareAbort record, and orders the markers. They are sent only after the
-    /// record is committed, so that a crash cannot leave markers of an outcome that the log does not have.
+    /// Writes the PrepareCommit or PrepareAbort record, and asks the broker to write the transaction markers.
+    /// The markers are sent only after the record is committed. Otherwise a crash could leave markers in the
+    /// partitions for an outcome that the coordinator's log does not have.
     func decide(_ prepared: Transaction, _ now: CoordinatorMoment, _ effects: inout Effects) {
         effects.records.append(.state(prepared))
         if prepared.partitions.isEmpty {

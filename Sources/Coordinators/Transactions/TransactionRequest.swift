@@ -4,13 +4,15 @@ public import RecordFormat
 /// A request to the transaction coordinator of one partition of `__transaction_state`. The broker first
 /// splits Kafka requests that name several transactions.
 public enum TransactionRequest: CoordinatorRequest {
-    /// InitProducerId. `fresh` is an unused producer ID, supplied after the response `producerIDNeeded`.
+    /// InitProducerId. `fresh` is nil at first. If the coordinator responds with `producerIDNeeded`, the
+    /// broker submits the request again with an unused producer ID in `fresh`.
     case begin(InitProducerIDRequest, fresh: ProducerID?)
     /// AddPartitionsToTxn, sent by the client or implied by a Produce or TxnOffsetCommit request.
     case add(TransactionPartitions, clientVersion: Int16)
     /// Checks whether the transaction contains these partitions, without changing anything.
     case verify(TransactionPartitions)
-    /// EndTxn. `fresh` is an unused producer ID, supplied after the response `producerIDNeeded`.
+    /// EndTxn. `fresh` is nil at first. If the coordinator responds with `producerIDNeeded`, the broker
+    /// submits the request again with an unused producer ID in `fresh`.
     case end(EndTxnRequest, clientVersion: Int16, fresh: ProducerID?)
     /// Reports that these partitions have the transaction's marker, or no longer exist.
     case marked(transactionalID: String, CoordinatorProducer, [TopicPartition])
@@ -37,8 +39,8 @@ public struct TransactionPartitions: Sendable {
     public let transactionalID: String
     public let producer: CoordinatorProducer
     public let partitions: [TopicPartition]
-    /// Whether the response may wait for the previous transaction's markers. False if that would delay the
-    /// responses for other producers.
+    /// Whether the request may wait until the markers of the producer's previous transaction are written.
+    /// False if the Kafka request can cover several producers, because the wait would delay all of them.
     public let mayWait: Bool
 
     public init(
@@ -77,8 +79,8 @@ public enum TransactionResponse: Sendable {
     case listed(ListTransactionsResponse)
 }
 
-/// An order to write a transaction's commit or abort markers. The broker retries until all partitions have
-/// one.
+/// The coordinator's instruction to the broker to write a transaction's commit or abort marker to each of the
+/// transaction's partitions. The broker retries until every partition has the marker.
 public struct MarkerOrder: Hashable, Sendable {
     public let transactionalID: String
     public let producer: CoordinatorProducer

@@ -13,15 +13,16 @@ public struct TransactionSettings: Hashable, Sendable {
     /// How long a request may wait for the previous transaction's markers
     /// (`add.partitions.to.txn.retry.backoff.max.ms`).
     public var markerPatience: Int64 = 100
-    /// The maximum length of a transactional ID in UTF-8 bytes. Frameworks generate IDs of a few hundred.
+    /// The maximum length of a transactional ID in UTF-8 bytes. The IDs that stream processing frameworks
+    /// generate have up to a few hundred bytes.
     public var maximumIDByteCount = 1_024
-    /// The maximum number of transactional IDs per partition, which makes a million with the default number
-    /// of partitions. Each takes about 300 bytes.
+    /// The maximum number of transactional IDs in one partition of `__transaction_state`. With the default 50
+    /// partitions, that allows a million IDs. Each ID takes about 300 bytes of memory.
     public var maximumIDCount = 20_000
     /// The maximum number of partitions in one transaction. Each one needs a marker.
     public var maximumPartitionCount = 10_000
-    /// The maximum encoded size of one transaction's partitions. They are stored in a single record, which
-    /// must fit into a batch in every later state of the transaction.
+    /// The maximum encoded size of one transaction's list of partitions. The list is stored in a single
+    /// record at each state change, and that record must always fit into one batch.
     public var maximumPartitionByteCount = 512 << 10
     /// The delay before retrying a CompleteCommit or CompleteAbort record that the log refused.
     public var retry: Int64 = 1_000

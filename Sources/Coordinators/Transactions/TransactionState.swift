@@ -17,7 +17,8 @@
 public enum TransactionState: Int8, CaseIterable, Sendable {
     case empty = 0
     case ongoing, prepareCommit, prepareAbort, completeCommit, completeAbort, dead
-    /// Kafka's in-memory state while it fences a producer. dmq fences in one append, and never enters it.
+    /// A state that Kafka holds in memory while it fences a producer. dmq never enters this state, because it
+    /// fences a producer with a single append.
     case prepareEpochFence
 
     /// The state's name in Kafka, as in DescribeTransactions and ListTransactions.

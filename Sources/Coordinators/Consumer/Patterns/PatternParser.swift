@@ -207,7 +207,8 @@ struct PatternParser {
             switch try take() {
             case UInt8(ascii: "i"): flags.foldsCase = isOn
             case UInt8(ascii: "s"): flags.dotIsAll = isOn
-            // Multi-line and ungreedy have no effect: names have one line and must match as a whole.
+            // The flags m (multi-line) and U (ungreedy) have no effect, because a topic name has one line and
+            // must match as a whole.
             case UInt8(ascii: "m"), UInt8(ascii: "U"): break
             case UInt8(ascii: "-") where isOn: isOn = false
             case UInt8(ascii: ":"): return false
@@ -257,7 +258,8 @@ extension PatternParser {
         case UInt8(ascii: "r"): return 13
         case UInt8(ascii: "x"): return try hexadecimal()
         default:
-            // Only punctuation escapes to itself. Escaped letters and digits are reserved.
+            // A backslash before punctuation stands for that character. Before another letter or a digit, it
+            // is not supported.
             return byte < 0x80 && !ByteSet.word.contains(byte) || byte == UInt8(ascii: "_") ? byte : nil
         }
     }

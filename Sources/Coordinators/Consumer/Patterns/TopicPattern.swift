@@ -28,12 +28,14 @@ public struct TopicPattern {
     private var stages: [Stage] = []
     private var known: [[Int]: Int32] = [:]
     private var first: Int32 = 0
-    /// The number of syntax nodes compiled so far, counting each repetition. Bounded by `emissionLimit`.
+    /// The number of syntax tree nodes compiled so far. A repeated node counts once for each repetition.
+    /// Compilation fails if the number exceeds `emissionLimit`.
     private var emitted = 0
     /// The work done by matching so far, in bytes and instructions examined.
     private(set) var cost = 0
 
-    /// The maximum number of instructions, of the same order as RE2J's limit. It also bounds a state's size.
+    /// The maximum number of instructions in a compiled expression, similar to the limit in RE2J, the library
+    /// that Kafka uses. This also limits the size of each cached DFA state.
     private static let programLimit = 2_000
     private static let emissionLimit = 20_000
     /// The maximum number of cached DFA states. The cache is cleared when it is full.
@@ -55,8 +57,8 @@ public struct TopicPattern {
 
     /// Compiles `node`: appends instructions that match it and then continue at the following instruction.
     private mutating func emit(_ node: PatternNode) throws(PatternError) {
-        // Count nodes too: an empty node emits no instruction, but nested repetitions of it could take
-        // forever.
+        // Limit the number of nodes, not only the number of instructions. An empty node produces no
+        // instruction, so compiling nested repetitions of it could otherwise take almost forever.
         emitted += 1
         if emitted > Self.emissionLimit { throw .tooLarge }
         switch node {
@@ -151,8 +153,9 @@ public struct TopicPattern {
         return number
     }
 
-    /// The epsilon closure: the instructions reachable from `places` without consuming a byte. End anchors
-    /// stay in the result, to be checked when the name ends.
+    /// Returns the instructions that can be reached from the instructions at `places` without consuming a
+    /// byte (the NFA's epsilon closure). Instructions for `$` stay in the result, to be checked when the name
+    /// ends.
     private mutating func closure(_ places: [Int], atBegin: Bool, atEnd: Bool) -> [Int] {
         var seen = Set<Int>()
         var open = places
