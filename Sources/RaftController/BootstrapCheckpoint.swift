@@ -44,7 +44,7 @@ public enum BootstrapCheckpoint {
         try fileSystem.attributes(of: LogLayout.path(directory, fileName)) != nil
     }
 
-    /// Reads `bootstrap.checkpoint` into an image, which is empty if the file does not exist.
+    /// Reads the metadata in `bootstrap.checkpoint`. Returns an empty image if the file does not exist.
     static func read(
         in directory: String, _ fileSystem: any FileSystem
     ) throws(SnapshotFileError) -> MetadataImage {

@@ -19,8 +19,8 @@ extension Controller {
     /// (KIP-853).
     public var kraftVersion: Int16 { quorum.kraftVersion }
 
-    /// Raises kraft.version to 1 by recording the voters' directory IDs. Later commands complete only after
-    /// that is committed.
+    /// Raises kraft.version to 1 by appending the voters' directory IDs to the log. Commands that are
+    /// submitted afterwards complete only once this change is committed.
     func raiseKRaftVersion() throws(CommandRefusal) {
         quorum.nameDisks()
         guard kraftVersion > 0 else {
@@ -32,8 +32,9 @@ extension Controller {
         wait(for: quorum.endOffset) { _ in }
     }
 
-    /// Whether the image contains this node's whole log, including a record of the current leader's epoch.
-    /// Right after a start it contains only the newest snapshot.
+    /// Whether this node's metadata have caught up with the current leader: the node has applied its whole
+    /// log, and the last record is from the current epoch. False right after a start, when only the newest
+    /// snapshot is loaded.
     public var hasReachedEpoch: Bool {
         guard leaderID != nil, committedOffset > .zero, committedOffset >= endOffset else { return false }
         return (quorum.log.log.leaderEpoch(at: committedOffset - 1) ?? committed.snapshot?.epoch) == epoch

@@ -17,8 +17,9 @@ extension Controller {
         var isUnderWay = false
     }
 
-    /// Expires user sessions and begins a snapshot if one is due. Call it about once a second.
-    /// - Returns: the snapshot job, if any. Write it on any thread, then pass it to `finish`.
+    /// Expires the sessions of clients that hold leases or keys, and begins a snapshot if one is due. Call it
+    /// about once a second.
+    /// - Returns: the snapshot job, if any. Run its `write` on any thread, then pass the job to `finish`.
     public func beginMaintenance() -> SnapshotJob? {
         sessions.tick()
         if let job = beginPortableSnapshot() { return job }
@@ -30,8 +31,9 @@ extension Controller {
         return beginSnapshot()
     }
 
-    /// Begins a snapshot if the log has records that Kafka cannot read after the last snapshot. Kafka starts
-    /// from the newest snapshot, so it then never reads those records.
+    /// Begins a snapshot if that is needed to keep the metadata readable by Apache Kafka. Earlier dmq
+    /// releases wrote some records that Kafka cannot read. Kafka loads the newest snapshot and skips the
+    /// records before it, so a new snapshot hides them.
     public func beginPortableSnapshot() -> SnapshotJob? {
         committed.unportableEndOffset > snapshotState.endOffset ? beginSnapshot() : nil
     }

@@ -13,17 +13,17 @@ public enum QuorumChange: Hashable, Sendable {
 }
 
 extension Controller {
-    /// Adds, removes or updates one voter. First waits for other voter changes in progress, and until a new
-    /// voter responds at its address and has caught up with the log.
+    /// Adds, removes or updates one voter. The change waits until other voter changes have finished. A new
+    /// voter must also respond at its address and catch up with the log first.
     ///
-    /// `completion` is called once, on this lane, with nil on success or else with the error. After an error
-    /// the voters are unchanged, except that after REQUEST_TIMED_OUT the change may still commit, as its
-    /// message says.
+    /// `completion` is called once, on the controller's lane (thread), with nil on success or else with the
+    /// error. After REQUEST_TIMED_OUT the change may still commit; the error message says whether it can.
+    /// After any other error the voters are unchanged.
     ///
     /// - Parameters:
     ///   - milliseconds: the time-out for the whole change.
-    ///   - waitsForCommit: false reports success as soon as the change is appended, though it may still be
-    ///     lost.
+    ///   - waitsForCommit: if false, success is reported as soon as the change is appended, though it may
+    ///     still be lost.
     public func submit(
         _ change: QuorumChange, within milliseconds: Int64, waitsForCommit: Bool = true,
         completion: @escaping (CommandRefusal?) -> Void
@@ -54,7 +54,8 @@ extension Controller {
         voterRequests.removeAll(where: \.isDone)
     }
 
-    /// Appends a voter change now, or refuses it. REQUEST_TIMED_OUT marks a refusal that is worth a retry.
+    /// Appends a voter change to the log now, or refuses it. If the obstacle is temporary, the error is
+    /// REQUEST_TIMED_OUT and the caller may retry.
     ///
     /// - Parameter appended: called when the change is appended and takes effect, before it is committed.
     func propose(

@@ -6,11 +6,12 @@ internal import RaftConsensus
 public import RecordFormat
 
 /// The KRaft controller of a node. It applies committed metadata records and notifies observers. While its
-/// node leads the quorum, it also decides commands and appends their records.
+/// node leads the quorum, it also executes commands, such as creating a topic, by appending records.
 ///
-/// One lane owns it: all calls, completions and observers run on that lane. A command is decided immediately,
-/// against all records appended so far. Its records can commit after the lane's next sync, which all commands
-/// of a turn share. On commit the image is updated, then observers are notified, then the commands complete.
+/// All calls and callbacks run on the one lane (thread) that owns the controller. A command is validated
+/// immediately, against metadata that include uncommitted records. All commands from one iteration of the
+/// event loop share one disk sync. When records commit, the controller first updates `image`, then notifies
+/// the observers, then completes the commands.
 public final class Controller {
     public let configuration: ControllerConfiguration
     /// The limits and defaults for future commands; initially those of `configuration`.
@@ -123,18 +124,21 @@ public final class Controller {
 
     // MARK: Start
 
-    /// Starts the controller. If this node is the only voter, it also replays the log, becomes leader, writes
-    /// the first records of a new cluster and registers its broker. All of that is committed on return.
+    /// Starts the controller. If this node is the only voter, the call also replays the log, makes the node
+    /// the leader, initializes a new cluster and registers the node's broker. All of that is committed on
+    /// return.
     ///
     /// - Parameter broker: the registration of this node's broker; nil for a node that is only a controller.
-    /// - Returns: false if there are other voters. Then this has only joined the quorum, like `start()`.
+    /// - Returns: false if there are other voters. The node has then only joined the quorum, as with
+    ///   `start()`.
     @discardableResult
     public func start(registering broker: RegisterBroker?) throws(ControllerError) -> Bool {
         try start()
         guard quorum.isOnlyVoter else { return false }
         do {
             try quorum.syncNow()
-            // Append the records that had to wait for the first commit, so that they share the next sync.
+            // Some records can be appended only after the new leader's first commit. Append them now, so that
+            // the sync below covers them too.
             tick()
             var refusal: CommandRefusal?
             if let broker {
@@ -183,7 +187,8 @@ public final class Controller {
             own.append(Decision((), records: [.abortTransaction(AbortTransactionRecord())]))
         }
         if image.isEmpty { own.append(Decision((), records: bootstrapRecords)) }
-        // Earlier releases enabled eligible leader replicas without a cluster-wide min.insync.replicas.
+        // Add the cluster-wide min.insync.replicas if it is missing. Eligible leader replicas need it, but
+        // earlier dmq releases enabled them without setting it.
         own.append(
             Decision((), records: ClusterMinimum.records(following: [], image, policy), isAtomic: false))
         for decision in own {
@@ -260,8 +265,8 @@ public final class Controller {
         pending.append(Pending(endOffset: quorum.endOffset, records: [], finish: finish))
     }
 
-    /// Calls `finish` once the log is committed up to `offset`. For control records that Raft itself
-    /// appended.
+    /// Calls `finish` once the log is committed up to `offset`. Use this to wait for Raft's control records,
+    /// such as a voter change, which belong to no command.
     func wait(for offset: Offset, _ finish: @escaping (CommandRefusal?) -> Void) {
         if quorum.hasCommitted(offset) { return finish(nil) }
         pending.append(Pending(endOffset: offset, records: [], finish: finish))
@@ -282,8 +287,8 @@ public final class Controller {
             do {
                 endOffset = try quorum.propose(part, version: version)
             } catch {
-                // Batches already appended stay and may commit. A later command or restart completes the
-                // rest.
+                // The batches that were appended before this error stay in the log and may commit. A later
+                // command or a restart makes the remaining changes.
                 throw error
             }
             for record in part { applyToPending(record) }
@@ -342,8 +347,8 @@ public final class Controller {
 extension Controller: QuorumDriverDelegate {
     func quorumCommitted(upTo offset: Offset) {
         reportedOffset = max(reportedOffset, offset)
-        // An observer or completion may sync the log and so re-enter here. The outer loop delivers that
-        // offset.
+        // This function can be re-entered, because the callbacks that it runs may sync the log. The nested
+        // call only stores the offset, and the loop of the outer call applies the records.
         if isDelivering { return }
         isDelivering = true
         while committedOffset < reportedOffset, failure == nil { deliver(upTo: reportedOffset) }
@@ -412,7 +417,8 @@ extension Controller: QuorumDriverDelegate {
             lookAtOwnEntry()
         }
         guard case .active = state else { return }
-        // The next leader may still commit the pending commands, but this node cannot tell, so they fail.
+        // This node has lost the leadership, so fail its pending commands. The next leader may still commit
+        // their records, but this node does not track that.
         state = .standby
         refuseAll(CommandRefusal(.notController, quorum.describedLeader))
     }

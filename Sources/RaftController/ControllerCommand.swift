@@ -9,8 +9,9 @@ public protocol ControllerCommand: Sendable {
     /// The command's result, which the caller gets once the records are committed.
     associatedtype Outcome: Sendable
 
-    /// Whether a result that writes no records waits until the quorum has confirmed that this node still
-    /// leads. Without that check, a deposed leader could respond from stale metadata.
+    /// Whether the command needs up-to-date metadata even if it writes no records. If so, its result is
+    /// returned only after the quorum has confirmed that this node is still the leader. Without that check, a
+    /// deposed leader could respond from stale metadata.
     var isLinearizable: Bool { get }
 
     /// Returns the records to append and the command's outcome.
@@ -53,7 +54,8 @@ public struct Decision<Outcome: Sendable>: Sendable {
     }
 }
 
-/// Validation and defaults of settings, passed as closures because this module does not import Settings.
+/// Closures that validate topic and broker settings and look up their defaults. The caller supplies them, so
+/// that this module does not depend on the Settings module.
 public struct ConfigurationRules: Sendable {
     /// Validates the complete new settings of a resource. Returns an error message, or nil if they are valid.
     public var problem: @Sendable (ConfigurationResource, [String: String]) -> String?
@@ -81,7 +83,7 @@ public struct ConfigurationRules: Sendable {
 public struct CommandPolicy: Sendable {
     /// `num.partitions`.
     public var defaultPartitionCount: Int32 = 1
-    /// `default.replication.factor`; nil: one for each broker, at most 3.
+    /// `default.replication.factor`. If nil, a topic gets as many replicas as there are brokers, at most 3.
     public var defaultReplicationFactor: Int16?
     /// `delete.topic.enable`
     public var allowsDeletion = true
@@ -89,15 +91,15 @@ public struct CommandPolicy: Sendable {
     public var maximumRecordCount = 10_000
     /// The maximum number of partitions that a broker can hold; nil for no limit.
     public var partitionLimit: PartitionLimit?
-    /// The default of `unclean.leader.election.enable`, if the metadata set it neither for the topic nor
+    /// The value of `unclean.leader.election.enable` to use if it is set neither for the topic nor
     /// cluster-wide.
     public var allowsUncleanLeaders = false
-    /// The default of `min.insync.replicas`, if the metadata set it neither for the topic nor cluster-wide.
-    /// It comes from this node's configuration, and should be the same on all nodes.
+    /// The value of `min.insync.replicas` to use if it is set neither for the topic nor cluster-wide. It
+    /// comes from this node's configuration, and should be the same on all nodes.
     public var minimumInSyncReplicas = 2
-    /// Whether `dmq.ack.durability` is `synced`, if the metadata set it neither for the topic nor
-    /// cluster-wide. A broker whose configuration file differs does not claim to have all records after a
-    /// crash.
+    /// Whether brokers acknowledge records only after syncing them (`dmq.ack.durability=synced`), unless that
+    /// is set for the topic or cluster-wide. The value comes from this node's configuration. A broker with a
+    /// weaker setting is still handled safely: after a crash it registers as having possibly lost records.
     public var acknowledgesOnlySynced = true
     /// Whether brokers replicate partitions. If not, each partition has a single replica.
     public var copiesPartitions = true
@@ -149,10 +151,12 @@ public struct DecisionContext {
         }
     }
 
-    /// Builds a decision from partition changes, followed by `last`, the broker record that causes them.
+    /// Builds a decision from partition changes and from `last`, the broker record that causes them, such as
+    /// the record that fences the broker.
     ///
-    /// The decision is atomic unless it exceeds `maximumRecordCount`. The broker record comes last so that,
-    /// if a crash leaves only some changes, the broker's next heartbeat or registration makes the rest.
+    /// The records are written atomically unless there are more than `maximumRecordCount`. In that case a
+    /// crash may leave only the first ones. The broker record comes last, so it is then missing, and the
+    /// broker's next heartbeat or registration triggers the remaining changes.
     func decision<Outcome>(
         _ outcome: Outcome, _ changes: [MetadataRecord], last: MetadataRecord? = nil
     ) -> Decision<Outcome> {

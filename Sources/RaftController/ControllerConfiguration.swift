@@ -11,9 +11,9 @@ public struct ControllerConfiguration: Sendable {
     public var clusterID: String?
     /// The ID of this node's metadata directory; nil if voters have only node IDs (kraft.version 0).
     public var directoryID: DirectoryID?
-    /// The initial voters of a new quorum, which must be configured alike on all of them. An unknown
-    /// directory ID is `DirectoryID.unassigned`. If this and `bootstrapNodes` are empty, this node is the
-    /// only voter.
+    /// The initial voters of a new quorum. Every voter must be configured with the same list. Use
+    /// `DirectoryID.unassigned` for a voter whose directory ID is unknown. If both this list and
+    /// `bootstrapNodes` are empty, this node is the only voter.
     public var voters: [KRaftVoter] = []
     /// The addresses at which other quorum members reach this node. If empty, its entry in `voters` is used.
     public var endpoints: [KRaftVoter.Endpoint] = []
@@ -25,8 +25,8 @@ public struct ControllerConfiguration: Sendable {
     public var initialFeatures: InitialFeatures?
     /// `metadata.log.max.record.bytes.between.snapshots`.
     public var snapshotByteCount: Int64 = 20 << 20
-    /// `metadata.log.max.snapshot.interval.ms`: the longest time that a committed record stays in no
-    /// snapshot.
+    /// `metadata.log.max.snapshot.interval.ms`: a snapshot is written at the latest this long after a new
+    /// record was committed.
     public var snapshotMilliseconds: Int64 = 3_600_000
     /// The maximum number of commands that wait for their commit. More are refused, which bounds memory.
     public var maximumPendingCount = 10_000
@@ -50,7 +50,8 @@ public struct QuorumTimes: Hashable, Sendable {
     public var request: Int64 = 500
     /// `controller.quorum.retry.backoff.ms`
     public var retryBackoff: Int64 = 20
-    /// The longest time that a member waits for a response: `request` at the maximum election back-off.
+    /// The longest time that a member waits for a response. Time-outs grow while elections keep repeating,
+    /// and this is the `request` time-out at its largest.
     public var longestRequest: Int64 { request * Int64(RaftConfiguration.highestPatience) }
 
     public init() {}

@@ -3,8 +3,8 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Applies committed records to the image, and tracks what the image lacks: when brokers were fenced, and
-/// which records Kafka cannot read.
+/// Applies committed records to the metadata image. Also tracks two facts that the image does not store: when
+/// each broker was fenced, and whether the log has records that Apache Kafka cannot read.
 extension LoadedMetadata {
     mutating func take(
         _ entry: MetadataEntry, at offset: Offset, noting delta: inout MetadataDelta,
@@ -35,7 +35,9 @@ extension LoadedMetadata {
         if wasUnfenced, let id, image.brokers[id]?.isFenced == true { fenceTimes[id] = lastTimestamp }
     }
 
-    /// Whether Kafka would reject or misread an entry. Earlier releases of dmq wrote two such kinds.
+    /// Whether Apache Kafka would reject or misread this log entry. Earlier dmq releases wrote two kinds of
+    /// such entries: leader changes with directory IDs, and partition changes that alter the replicas without
+    /// listing their directories.
     private func isUnportable(_ entry: MetadataEntry) -> Bool {
         switch entry {
         case .control(.leaderChange(let change)):

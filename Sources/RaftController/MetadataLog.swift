@@ -19,7 +19,8 @@ public struct LoadedMetadata: Sendable {
     public var snapshot: MetadataSnapshotID?
     /// When each broker was last fenced. Brokers that are fenced in the snapshot get the snapshot's time.
     var fenceTimes: [Int32: Timestamp] = [:]
-    /// The offset after the last replayed record that Kafka cannot read; zero if there is none.
+    /// The offset after the last replayed record that Apache Kafka cannot read; zero if there is none. Only
+    /// earlier dmq releases wrote such records.
     var unportableEndOffset = Offset.zero
 }
 
@@ -50,8 +51,8 @@ public final class MetadataLog {
     let logger: Logger
     private let lane: LogLane
 
-    /// Opens or creates the metadata log. Do this before opening other logs, because the metadata decide
-    /// which of them are kept. `manager` then owns the log, and checkpoints and closes it.
+    /// Opens or creates the metadata log. Do this before opening the logs of partitions, because the metadata
+    /// say which partitions belong to this node. `manager` then owns the log, and checkpoints and closes it.
     ///
     /// - Parameters:
     ///   - directoryPath: `metadata.log.dir`, where the log is created if no log directory has it. Nil
@@ -74,9 +75,9 @@ public final class MetadataLog {
             if try PartitionMetadata.read(metadata, directory.fileSystem) == nil {
                 try PartitionMetadata(topicID: .clusterMetadata).write(to: metadata, directory.fileSystem)
             }
-            // Sync the log directory now, not only with the first record as for other logs: `quorum-state` is
-            // stored in this log's folder. A killed process may have created the folder without a sync, and a
-            // power loss would then delete it together with this node's vote.
+            // Sync the parent directory now, so that the metadata log's folder survives a power loss. Other
+            // logs wait for their first record. But this folder also holds this node's vote in
+            // `quorum-state`, and a killed process may have created the folder without syncing it.
             try directory.fileSystem.syncDirectory(directory.path)
         } catch let error as LogError {
             throw .log(error)
@@ -101,8 +102,8 @@ public final class MetadataLog {
         try Self.mapping(log.path) {
             let loaded = try loadSnapshot()
             if loaded.endOffset > log.logEndOffset {
-                // Records are synced before a snapshot of them is written, so this means that the log is
-                // damaged.
+                // The log ends before its snapshot does. The log must be damaged, because records are always
+                // synced before a snapshot includes them.
                 logger.log(
                     .warn, "metadata log ends before its snapshot, begun anew behind it",
                     [
@@ -170,7 +171,8 @@ public final class MetadataLog {
                 metadata.lastTimestamp = max(metadata.lastTimestamp, header.maxTimestamp)
                 try MetadataBatch.forEach(in: batch, header: header, decompressor: decompressor) {
                     (entry, offset) throws(MetadataBatchError) in
-                    // A snapshot may end inside a batch that another implementation wrote.
+                    // Skip records outside the requested range. A snapshot that Apache Kafka wrote may end in
+                    // the middle of a batch.
                     if offset < first || offset >= end { return }
                     try metadata.take(entry, at: offset, noting: &delta, applied)
                 }
@@ -204,8 +206,8 @@ public final class MetadataLog {
 
     // MARK: Writing
 
-    /// Queues a batch for appending. It is durable once `log.syncedEndOffset` has passed it, which is
-    /// reported to the log's observer.
+    /// Queues a batch for appending. The batch is durable once `log.syncedEndOffset` reaches the returned
+    /// offset. The log notifies its observer when that happens.
     /// - Returns: the offset after the batch.
     func append(_ batch: [UInt8], epoch: LeaderEpoch) throws(LogError) -> Offset {
         let appended = try log.appendAsLeader(

@@ -2,7 +2,8 @@ public import ClusterMetadata
 public import LogStorage
 public import RecordFormat
 
-/// Decides from the metadata whether each partition directory found at start-up is opened or set aside.
+/// Decides what to do with each partition directory that is found at start-up. If the metadata assign the
+/// partition to this node, its log is opened. Otherwise the directory is renamed with the suffix `-stray`.
 public struct PartitionDirectories: Sendable {
     private let image: MetadataImage
     private let nodeID: Int32
@@ -19,8 +20,9 @@ public struct PartitionDirectories: Sendable {
         self.settings = settings
     }
 
-    /// The choice for `LogStore.recoverLogs(choosing:)`: opens the logs of this node's replicas, skips the
-    /// metadata log, which is already open, and sets all others aside.
+    /// Decides what `LogStore.recoverLogs(choosing:)` does with one partition directory. A replica of this
+    /// node is opened. The metadata log is skipped, because it is already open. Any other directory is
+    /// renamed with the suffix `-stray`.
     ///
     /// - Parameter topicID: the topic ID stored in the directory; nil if it has none.
     public func choice(_ partition: TopicPartition, _ topicID: TopicID?) -> FoundLogChoice {

@@ -17,9 +17,9 @@ public struct MetadataRetention: Sendable {
     }
 }
 
-/// The work of writing one snapshot, which takes a second for 100,000 partitions and so must not block a
-/// lane. `Controller.beginMaintenance` creates the job, any thread writes it, and `Controller.finish`
-/// completes it.
+/// The job of writing one snapshot. Writing takes about a second for 100,000 partitions, so it must not run
+/// on an event loop. `Controller.beginMaintenance` creates the job, another thread calls `write`, and
+/// `Controller.finish` completes the job.
 public final class SnapshotJob: @unchecked Sendable {
     // @unchecked: the job is handed from thread to thread, and only one uses it at a time.
 

@@ -1,18 +1,18 @@
 internal import Base
 internal import SystemIO
 
-/// Sending with TLS: the out queue is encrypted in records of up to 16 KiB.
+/// Sending with TLS: the connection's queued output is encrypted into TLS records of up to 16 KiB.
 extension Connection {
     /// The maximum payload of a TLS record.
     private static let recordByteCount = 16 << 10
     /// The size of the buffer in which small pieces and file regions are gathered for encryption.
     static let encryptedByteCount = 64 << 10
 
-    /// Encrypts and sends bytes from the head of the out queue, as many as the socket accepts.
+    /// Encrypts and sends queued output, as many bytes as the socket accepts.
     ///
-    /// After `wouldBlock`, OpenSSL holds an encrypted record and must be called with the same bytes again.
-    /// This holds because they stay at the head of the queue, which can only grow meanwhile.
-    /// - Returns: `ended` if a file was truncated after its region was queued.
+    /// After `wouldBlock`, OpenSSL must be called again with the same bytes, because it has already encrypted
+    /// them. The next call does that: unsent bytes stay at the front of `outQueue`.
+    /// - Returns: `ended` if a queued file region cannot be read because the file was truncated.
     func sendEncrypted() -> TransferOutcome {
         guard let session, let first = outQueue.first else { return .wouldBlock }
         guard case .bytes(let slice) = first, slice.byteCount - outSkip >= Self.recordByteCount else {
@@ -32,8 +32,8 @@ extension Connection {
             let free = room.byteCount - filled
             switch outQueue[number] {
             case .bytes(let slice):
-                // A piece that fills a TLS record is not copied: the next call encrypts it from its own
-                // buffer.
+                // Do not copy a large piece. Send the bytes gathered so far; the next call encrypts the large
+                // piece directly from its own buffer.
                 if number > 0 && slice.byteCount >= Self.recordByteCount {
                     return send(room, filled, session)
                 }

@@ -2,17 +2,18 @@ internal import Base
 public import SystemIO
 
 extension Connection {
-    /// How many bytes the next receive may read into the shared buffer, given the size of the last frame.
+    /// How many bytes to read from the socket next, assuming that the next frame is as large as the last one.
     ///
-    /// One receive reads many frames into a shared buffer. If the last of them is incomplete, its start is
-    /// copied to a buffer of its own, which receives the rest. For small frames this occasional copy is
-    /// cheaper than a system call per frame. For large frames it is not, so only the length is read ahead.
+    /// Reading many frames at once into a shared buffer saves system calls. But if the last frame arrives
+    /// only in part, that part must be copied to a separate buffer for the whole frame. For large frames this
+    /// copy costs more than it saves. So for them only the length prefix is read first, and the body then
+    /// goes directly into a buffer of the right size.
     ///
-    /// | the last frame | bytes per receive |
+    /// | size of the last frame | bytes to read |
     /// | --- | --- |
     /// | below 16 KiB | 64 KiB |
-    /// | below 160 KiB, as typical produce requests | 256 KiB |
-    /// | larger | 4, the length prefix |
+    /// | below 160 KiB (typical produce requests) | 256 KiB |
+    /// | 160 KiB or more | 4 (the length prefix) |
     static func sharedByteCount(afterFrameOf byteCount: Int) -> Int {
         if byteCount < middlingByteCount { return packedByteCount }
         return byteCount < largeByteCount ? batchedByteCount : lengthByteCount
@@ -24,16 +25,17 @@ extension Connection {
     /// The size of the length prefix of a frame.
     static let lengthByteCount = 4
 
-    /// Whether reading of requests is suspended: by a pause, by draining, or by a limit on requests in flight
-    /// or unsent responses.
+    /// Whether the connection has stopped reading requests. It stops while it is throttled or shutting down,
+    /// and while it has too many requests in flight or too many unsent responses.
     private var isHeldBack: Bool {
         isPaused || isDraining || responses.count >= settings.requestsInFlightPerConnection
             || readsOnlyWhatCanBeAnswered
                 && (holdsMuch || outQueue.count >= Self.outPieceLimit)
     }
 
-    /// Sets the maximum frame size of this connection, for clients that have not authenticated. Longer frames
-    /// are refused by their length prefix, before they are received. The listener's limit still applies.
+    /// Lowers the maximum frame size of this connection, for example until its client has authenticated. A
+    /// longer frame is refused as soon as its length prefix arrives. The maximum never exceeds the
+    /// listener's.
     public func limitFrames(byteCount: Int) {
         invariant(lane.isCurrent, "a connection is limited on another thread than its lane's")
         decoder.limitFrames(byteCount: min(byteCount, settings.maximumFrameByteCount))
@@ -53,8 +55,9 @@ extension Connection {
         pauseTimer = lane.schedule(at: deadline, self)
     }
 
-    /// Schedules the connection to resume reading, unless a limit still applies. The lane resumes it later,
-    /// so that a handler that completes a response is not re-entered with the next request.
+    /// Asks the event loop to resume reading from this connection, unless a limit still prevents that.
+    /// Reading does not resume within this call: the caller may be a request handler, which must not be
+    /// called with the next request before it has returned.
     func noteResumable() {
         if isResumeNoted || isReceiving || isStarving || phase != .open || isHeldBack { return }
         isResumeNoted = true
@@ -68,7 +71,8 @@ extension Connection {
         if phase == .http { receiveHTTP() }
     }
 
-    /// Called when request memory was freed: schedules another attempt to get a buffer.
+    /// Called when memory for requests was freed while this connection was waiting for a receive buffer.
+    /// Schedules another attempt to allocate the buffer.
     func memoryReturned() {
         isStarving = false
         if isResumeNoted || phase == .closed { return }
@@ -97,8 +101,9 @@ extension Connection {
         return frame
     }
 
-    /// Decodes the next frame from `unread`: dispatches it if it is complete, else gives it its own buffer.
-    /// - Returns: false if decoding cannot continue: no bytes are left, no memory, or an invalid length.
+    /// Decodes the next frame from the received bytes in `unread`. A complete frame goes to the handler. An
+    /// incomplete frame is copied to a new buffer, into which its remaining bytes will be received.
+    /// - Returns: false if no bytes are left, no memory is available, or the frame's length is invalid.
     private func takeNextUnread() -> Bool {
         guard let slice = unread else { return false }
         var position = slice.range.lowerBound
@@ -164,8 +169,8 @@ extension Connection {
         close(.badLength(length))
     }
 
-    /// Starts the next receive, unless reading is suspended. The rest of a frame that already has its buffer
-    /// is received even then.
+    /// Starts reading more bytes from the socket. While reading is suspended, it reads only the rest of a
+    /// partly received frame for which a buffer is already allocated.
     private func requestMore() {
         let isHeldBack = self.isHeldBack || isStarving || unread != nil
         var own: BufferSlice?
@@ -174,7 +179,8 @@ extension Connection {
                 frame.buffer, (frame.range.lowerBound + partialByteCount)..<frame.range.upperBound)
         }
         if isHeldBack && own == nil {
-            // Stop the frame time-out: the delay is caused by this side, not by the peer.
+            // Stop the time-out for receiving the frame: this node has stopped reading, so the delay is not
+            // the peer's fault.
             frameBegan = nil
             return
         }
@@ -205,10 +211,12 @@ extension Connection {
             case .frames: open()
             case .http: beginHTTP()
             case .tls: refuseTLS()
-            // A peek sees only one TLS record. Assume frames: only a length prefix is sent in such pieces.
+            // The first TLS record has fewer than four bytes, and a peek cannot see the next record. Assume
+            // Kafka frames, because an HTTP client would not send so short a record.
             case .tooFew where session != nil: open()
             case .tooFew:
-                // Ask the kernel to report the socket readable only with four bytes or at the end of input.
+                // Wait for more: the kernel is to report the socket readable only once four bytes have
+                // arrived or the peer has closed.
                 if frameBegan == nil { _ = try? socket?.setReadableByteCount(Self.lengthByteCount) }
                 noteFrameBegun()
                 awaitReadable(isMoreNeeded: true)
@@ -223,7 +231,8 @@ extension Connection {
         if phase == .open { advance() }
     }
 
-    /// Ends protocol detection: resets the socket's receive low-water mark and stops the frame time-out.
+    /// Cleans up after protocol detection, which may have waited for four bytes: makes the socket readable
+    /// with a single byte again, and stops the time-out for that wait.
     private func forgetFirstBytes() {
         if frameBegan != nil && session == nil { _ = try? socket?.setReadableByteCount(1) }
         frameBegan = nil
@@ -257,7 +266,7 @@ extension Connection {
             closesWhenSent = .http
             enqueueRaw(HTTPHead.answer)
         }
-        // Discard all input after the HTTP head, until the peer closes or the frame time-out ends.
+        // Keep reading and discarding input, until the peer closes or the connection times out.
         if phase == .http { receiveHTTP() }
     }
 
@@ -266,8 +275,9 @@ extension Connection {
         if phase == .http { receive(into: nil, sharedLimit: HTTPHead.byteLimit) }
     }
 
-    /// Returns the socket to hand to the HTTP interface. For plain text this is the connection's own socket.
-    /// With TLS it is one end of a socket pair, and an `HTTPRelay` forwards between the pair and the peer.
+    /// Returns the socket to hand to the node's HTTP server. Without TLS this is the connection's own socket.
+    /// With TLS it is one end of a new socket pair; an `HTTPRelay` forwards the decrypted traffic between the
+    /// other end and the client.
     func socketForHTTP() -> Socket? {
         guard session != nil else { return socket }
         do {
@@ -281,8 +291,8 @@ extension Connection {
         }
     }
 
-    /// Called when the HTTP interface has closed its end of the relay. The connection closes once the peer
-    /// has read all queued bytes.
+    /// Called when the node's HTTP server has finished with this TLS connection. The connection closes after
+    /// its queued output has been sent.
     func endHTTP() {
         relay = nil
         if phase != .http { return }

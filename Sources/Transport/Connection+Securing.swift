@@ -26,7 +26,8 @@ extension Connection {
             noteActivity()
             frameBegan = nil
             noteSecured(session)
-            // A server now detects whether the peer sends frames or HTTP. A client can send at once.
+            // The handshake is done. The server side must still detect whether the client sends Kafka frames
+            // or HTTP. The client side can send at once.
             if session.isServer {
                 phase = .opening
                 awaitReadable(isMoreNeeded: false)

@@ -2,10 +2,10 @@ internal import Base
 internal import SystemIO
 
 extension Connection {
-    /// Frame bodies up to this size are copied next to their length prefix, so that many small frames form
-    /// one contiguous piece of the out queue.
+    /// A frame body up to this size is copied into the send buffer, right after its length prefix. Many small
+    /// frames can then be sent from one contiguous range of memory.
     static let copiedByteCount = 1024
-    /// Reading from the connection stops while its out queue has this many pieces.
+    /// The connection stops reading requests while this many buffers and file regions wait to be sent.
     static let outPieceLimit = 1024
     /// The maximum bytes that one connection sends per turn of the event loop, so that a fast reader of large
     /// responses does not delay other connections.
@@ -19,13 +19,14 @@ extension Connection {
         invariant(lane.isCurrent, "a response is completed on another thread than its connection's lane")
         if phase == .closed { return }
         let isNext = sequence == responses.nextSequence
-        // A response that is next in order goes straight to the out queue and is not stored in `responses`.
+        // If no earlier response is outstanding, queue this one for sending at once instead of storing it in
+        // `responses`.
         if responses.complete(sequence, isNext ? nil : payload) {
             if let payload { enqueueResponse(payload) }
             continueResponses()
         } else {
-            // The response waits in memory for earlier ones, but its ticket holder's memory is released. So
-            // the connection may now be above its memory limit, or below it.
+            // The response must wait for earlier ones. It now occupies memory, while its request no longer
+            // does. So check again whether the connection is above or below its memory limit.
             if holdsMuch { lane.sweep(by: deadline) }
             noteResumable()
         }
@@ -178,8 +179,8 @@ extension Connection {
                 }
             case .bytes: outcome = sendBytes(socket)
             case .file(let region):
-                // Cork the socket, so that the bytes after the file region share its last packet. A separate
-                // packet would wake the receiver once more.
+                // Cork the socket (TCP_CORK), so that the end of the file region and the bytes after it go
+                // into one packet. An extra packet would wake the receiver an extra time.
                 if !isCorked && outQueue.count > 1 { isCorked = (try? socket.setCorked(true)) != nil }
                 outcome = sendFile(socket, region, min(region.byteCount - outSkip, left))
                 if outcome == .ended { return refuse(.shortFile, .shortFile(region.file.path)) }
@@ -230,7 +231,8 @@ extension Connection {
         return outcome
     }
 
-    /// Returns piece `number` of the out queue as bytes, or nil for a file region that is left to sendfile.
+    /// Returns the bytes of entry `number` of `outQueue`; nil if the entry is a file region that must be sent
+    /// with sendfile.
     ///
     /// A small file region is read into memory and sent together with its neighbours: a separate system call
     /// and packet would cost both sides more than the copy.
@@ -311,6 +313,6 @@ struct UnsentResponse {
     let end: Int
     /// When the response was queued, in nanoseconds of the monotonic clock.
     let since: UInt64
-    /// The row of `Lane.sendTimes` in which the response is counted; see `ResponseTicket.kind`.
+    /// The type of the request (its API key), which selects the histogram in `Lane.sendTimes`.
     let kind: UInt8
 }

@@ -5,31 +5,32 @@ public import SystemIO
 /// outgoing ones.
 protocol ConnectionOwner: AnyObject {
     var settings: TransportSettings { get }
-    /// Whether reading stops while too much output is unsent (back pressure). False for outgoing connections:
-    /// if client and server both stopped reading, they would deadlock.
+    /// Whether the connection stops reading while too much of its output is unsent (back pressure). False for
+    /// outgoing connections: if both client and server stopped reading, they would deadlock.
     var readsOnlyWhatCanBeAnswered: Bool { get }
     /// Called when the connection is ready for frames: an accepted one after its protocol was detected, an
     /// outgoing one after it was established.
     func connectionOpened(_ connection: Connection)
     func frameArrived(_ frame: BufferSlice, _ connection: Connection)
-    /// Offers a connection that speaks HTTP to the HTTP interface. Returns whether that took the socket.
+    /// Offers a connection that speaks HTTP to the node's HTTP server. Returns true if the server took it.
     func adoptHTTP(_ connection: Connection) -> Bool
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool)
 }
 
-/// A TCP connection that carries frames. It belongs to one lane (event loop) for its whole life.
+/// A TCP connection that carries length-prefixed frames. One lane (event-loop thread) owns it for its whole
+/// life.
 ///
-/// | phase | reads | ends when |
+/// | phase | what the connection does | the phase ends when |
 /// | --- | --- | --- |
-/// | connecting | nothing | the kernel reports the result of connect |
-/// | opening | nothing; peeks at the first four bytes | they have arrived |
-/// | securing | the TLS handshake | the handshake is done |
-/// | open | frames | either side closes |
-/// | http | a request head, discarded; with TLS all requests, for `HTTPRelay` | the response is sent |
+/// | connecting | waits for an outgoing connect | the kernel reports the result |
+/// | opening | peeks at the first four bytes to detect the protocol | these bytes have arrived |
+/// | securing | runs the TLS handshake | the handshake is done |
+/// | open | receives and sends frames | either side closes |
+/// | http | responds with 404, or relays HTTPS through `HTTPRelay` | the last response is sent |
 /// | closed | nothing | never |
 ///
-/// Reading stops during `pauseReading`, and while one of these is at its limit: requests in flight, unsent
-/// bytes, request memory.
+/// The connection stops reading during `pauseReading`. It also stops while it has too many requests in flight
+/// or too many unsent bytes, and while no memory for requests is available.
 public final class Connection: @unchecked Sendable {
     // @unchecked: all state is accessed only on `lane`.
 
@@ -40,7 +41,8 @@ public final class Connection: @unchecked Sendable {
     public var context: AnyObject?
     /// The remote address: the client's for an accepted connection, the server's for an outgoing one.
     public let peer: SocketAddress
-    /// Set to nil on close, so that the socket closes even while tickets still reference this connection.
+    /// The connection's socket. It is set to nil on close, so that the file descriptor is released even while
+    /// unfinished requests still reference this connection.
     private(set) var socket: Socket?
     /// The TLS configuration of this connection; nil for plain text.
     let security: ConnectionSecurity?
@@ -53,7 +55,7 @@ public final class Connection: @unchecked Sendable {
     private var channel: ChannelID?
     var tableIndex = -1
 
-    // Receiving; see Connection+Receiving.swift.
+    // The state for receiving, which Connection+Receiving.swift uses.
     var decoder: FrameDecoder
     /// The buffer of a partly received frame. Its first `partialByteCount` bytes have arrived.
     var partial: BufferSlice?
@@ -61,7 +63,7 @@ public final class Connection: @unchecked Sendable {
     /// Bytes that were received but not yet decoded into frames.
     var unread: BufferSlice?
     var isReceiving = false
-    /// Whether the connection is already in the lane's list of connections that resume reading.
+    /// Whether the event loop has already been asked to resume reading from this connection.
     var isResumeNoted = false
     var isStarving = false
     var pauseDeadline: UInt64 = 0
@@ -70,10 +72,10 @@ public final class Connection: @unchecked Sendable {
     var lastFrameByteCount = 0
     var isDraining = false
     var http = HTTPHead()
-    /// Forwards decrypted HTTP to the HTTP interface; nil unless the peer speaks HTTP over TLS.
+    /// Forwards decrypted traffic to the node's HTTP server; nil unless the peer speaks HTTP over TLS.
     var relay: HTTPRelay?
 
-    // Sending; see Connection+Sending.swift.
+    // The state for sending, which Connection+Sending.swift uses.
     var responses = ResponseQueue()
     var outQueue = Backlog<OutboundPiece>()
     /// How many bytes of the first piece of `outQueue` were already sent.
@@ -82,16 +84,18 @@ public final class Connection: @unchecked Sendable {
     /// Total bytes ever queued for sending. `sentByteCount` of them were written to the socket.
     var queuedByteCount = 0
     var sentByteCount = 0
-    /// Queued responses, for the send time metric. The limit on unsent bytes bounds their number.
+    /// The responses that are not completely sent yet, kept to measure how long sending takes. The list stays
+    /// short, because the connection stops reading requests when too many bytes are unsent.
     var unsentResponses = Backlog<UnsentResponse>()
     var isDirty = false
     /// Whether the socket's send buffer is full. Sending resumes when the socket becomes writable.
     var isBlocked = false
     var closesWhenSent: CloseReason?
 
-    // Times for the time-outs, in nanoseconds of the monotonic clock.
+    // The following times drive the time-outs. All are in nanoseconds of the monotonic clock.
     private(set) var lastActivity: UInt64
-    /// When the incomplete frame, connect or handshake began; nil while the frame time-out is not running.
+    /// When the connection began to wait for a connect, a TLS handshake or the rest of a frame; nil if it
+    /// waits for none of these.
     var frameBegan: UInt64?
     /// Since when the socket has accepted no bytes; nil while sending is not blocked.
     var blockedSince: UInt64?
@@ -208,11 +212,13 @@ public final class Connection: @unchecked Sendable {
         return min(deadline, hoardDeadline)
     }
 
-    /// Whether unsent responses and the memory of waiting requests have reached the connection's limit.
+    /// Whether this connection has reached its memory limit, counting unsent responses and long-running
+    /// requests such as waiting fetches.
     var holdsMuch: Bool { outMemoryByteCount + responses.memoryByteCount >= settings.pendingOutByteCount }
 
-    /// When the connection is closed to free response memory. Applies only while that memory is short and the
-    /// connection is inactive and at its own limit (`holdsMuch`).
+    /// The time at which this connection is closed to free memory: one second after its last activity. This
+    /// applies only while the node is short of memory for responses and this connection is at its own memory
+    /// limit. Otherwise the value is `.max`.
     private var hoardDeadline: UInt64 {
         guard holdsMuch, lane.arena.isShort else { return .max }
         return lastActivity.adding(milliseconds: Self.hoardMilliseconds)
@@ -279,7 +285,7 @@ public final class Connection: @unchecked Sendable {
         lane.backend.receive(channel, into: own, sharedLimit: sharedLimit)
     }
 
-    /// Hands a frame to the owner.
+    /// Passes a received frame to the listener or `RPCChannel` that owns this connection.
     func dispatch(_ frame: BufferSlice) {
         lane.counters.requests.add(1)
         owner?.frameArrived(frame, self)

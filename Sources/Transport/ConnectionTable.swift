@@ -51,8 +51,8 @@ extension Lane {
         if isDraining && connections.count == 0 { stop() }
     }
 
-    /// Schedules a check of all connections for time-outs at `deadline` or soon after, unless an earlier
-    /// check is scheduled.
+    /// Makes sure that all connections are checked for time-outs at `deadline` or soon after. Does nothing if
+    /// an earlier check is already scheduled.
     func sweep(by deadline: UInt64) {
         if let known = connections.sweepDeadline, known <= deadline { return }
         if deadline == .max { return }

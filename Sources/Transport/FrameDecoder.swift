@@ -21,7 +21,7 @@ struct FrameDecoder {
     private(set) var maximumByteCount: Int
     private var headerByteCount = 0
     private var header: UInt32 = 0
-    /// The length of the current frame; nil until its length prefix is decoded and after it is complete.
+    /// The length of the frame that is being received; nil if its length prefix has not been decoded yet.
     private(set) var frameByteCount: Int?
 
     init(maximumByteCount: Int) { self.maximumByteCount = min(maximumByteCount, Int(Int32.max)) }
@@ -61,6 +61,7 @@ struct FrameDecoder {
         return .partial(position: position, byteCount: byteCount)
     }
 
-    /// Ends a `partial` frame, after the caller has received the rest into a separate buffer.
+    /// Tells the decoder that the caller has received the rest of a frame that `next` returned as `partial`.
+    /// The decoder then expects the next length prefix.
     mutating func finishFrame() { frameByteCount = nil }
 }

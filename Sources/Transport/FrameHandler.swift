@@ -11,7 +11,8 @@ public enum CloseReason: Sendable, Equatable, CustomStringConvertible {
     case frameTooSlow
     /// The peer read none of the pending bytes within the stall time-out.
     case stalled
-    /// Response memory was short, and this connection held much of it while its peer did not read.
+    /// The node ran short of memory for responses, and this connection had many unsent bytes that its peer
+    /// was not reading.
     case memoryShort
     /// A frame's length prefix was negative or exceeded the maximum frame size.
     case badLength(Int32)
@@ -53,12 +54,13 @@ public protocol FrameHandler: AnyObject {
     /// Called for a new connection, once its first bytes show that it sends frames and not HTTP.
     func connectionOpened(_ connection: Connection)
 
-    /// Handles a complete frame, without its length prefix. The bytes stay valid as long as the slice is
-    /// retained, but a retained slice occupies memory that other requests need.
-    /// - Parameter ticket: must be completed exactly once, now or later.
+    /// Handles a complete frame, without its length prefix. The bytes stay valid as long as `frame` is
+    /// retained. Release it soon, because all requests share a limited amount of memory.
+    /// - Parameter ticket: the handle for sending the response. Complete it exactly once, now or later.
     func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket)
 
-    /// Called once when an opened connection closes. Its open tickets no longer need to be completed.
+    /// Called once when a connection closes, if `connectionOpened` was called for it. Its unanswered requests
+    /// need no response any more.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason)
 }
 
@@ -84,12 +86,12 @@ enum FirstBytes {
             return first == 0x16 || methods.contains { UInt8($0 >> 24) == first } ? .tooFew : .frames
         }
         if methods.contains(bytes) { return .http }
-        // 0x1603 begins a handshake record of TLS 1.x or SSL 3. As a frame length it would be 352 MiB.
+        // A TLS handshake begins with 0x1603. Read as a frame length, that would be an implausible 352 MiB.
         return bytes >> 16 == 0x1603 ? .tls : .frames
     }
 
-    /// The first four bytes of HTTP requests: `GET `, `HEAD`, `POST`, `PUT `, `DELE`TE, `OPTI`ONS, `PATC`H,
-    /// `TRAC`E, `CONN`ECT, and `PRI ` of HTTP/2. As frame lengths they would all exceed a gigabyte.
+    /// The first four bytes of each HTTP method: GET, HEAD, POST, PUT, DELETE, OPTIONS, PATCH, TRACE,
+    /// CONNECT, and PRI of HTTP/2. They cannot be mistaken for a frame length, which would exceed a gigabyte.
     private static let methods: [UInt32] = [
         0x4745_5420, 0x4845_4144, 0x504F_5354, 0x5055_5420, 0x4445_4C45, 0x4F50_5449, 0x5041_5443,
         0x5452_4143, 0x434F_4E4E, 0x5052_4920,

@@ -1,7 +1,8 @@
 internal import SystemIO
 internal import TextFormats
 
-/// Finds the end of an HTTP request head on a listener without an HTTP interface, which responds with 404.
+/// Finds the end of the headers of an HTTP request. A listener that does not serve HTTP uses this to know
+/// when to send its 404 response.
 struct HTTPHead {
     /// After this many bytes the response is sent even if the request head has not ended.
     static let byteLimit = 16 << 10

@@ -1,20 +1,19 @@
 internal import Base
 internal import SystemIO
 
-/// Forwards HTTP between a TLS connection and the HTTP interface, which reads and writes plain text on one
-/// end of an in-process socket pair. Runs on the connection's lane.
+/// Forwards traffic between a TLS connection and the node's HTTP server, which handles only plain text. The
+/// relay and the server each hold one end of a socket pair. Runs on the connection's lane (thread).
 ///
-/// | direction | buffers at most |
-/// | --- | --- |
-/// | to the HTTP interface | the bytes of one receive; the next receive starts when they are written |
-/// | to the peer | `waitingByteCount`; then reading from the HTTP interface stops |
+/// Buffering is bounded in both directions. The relay reads more from the client only after it has written
+/// the previous bytes to the server. It stops reading from the server while `waitingByteCount` bytes wait to
+/// be sent to the client.
 final class HTTPRelay: ChannelHandler {
     /// The TLS connection. Weak, because it owns this relay.
     private weak var connection: Connection?
     private let lane: Lane
     private var inner: Socket?
     private var channel: ChannelID?
-    /// Decrypted bytes that could not be written to the HTTP interface yet.
+    /// Decrypted bytes that could not be written to the HTTP server yet.
     private var rest: BufferSlice?
     private var isReading = false
 
@@ -23,7 +22,7 @@ final class HTTPRelay: ChannelHandler {
     private static let retryMilliseconds: Int64 = 10
 
     /// Registers the relay with the lane's network back end.
-    /// - Parameter inner: the relay's end of the socket pair; the HTTP interface has the other end.
+    /// - Parameter inner: the relay's end of the socket pair; the HTTP server has the other end.
     init(_ connection: Connection, _ inner: Socket) throws(IOError) {
         self.connection = connection
         lane = connection.lane
@@ -37,7 +36,7 @@ final class HTTPRelay: ChannelHandler {
         connection?.receiveHTTP()
     }
 
-    /// Closes the relay's end of the socket pair, which ends the connection for the HTTP interface.
+    /// Closes the relay's end of the socket pair, so that the HTTP server sees its connection end.
     func end() {
         if let channel { lane.backend.remove(channel) }
         channel = nil
@@ -45,9 +44,9 @@ final class HTTPRelay: ChannelHandler {
         rest = nil
     }
 
-    // MARK: To the HTTP interface
+    // MARK: To the HTTP server
 
-    /// Writes decrypted bytes to the HTTP interface. Receives more from the peer once all are written.
+    /// Writes decrypted bytes to the HTTP server. Receives more from the client once all are written.
     func take(_ slice: BufferSlice) {
         guard let inner else { return }
         switch inner.sendNow([slice], skip: 0, moreFollows: false) {
@@ -74,7 +73,7 @@ final class HTTPRelay: ChannelHandler {
 
     // MARK: To the peer
 
-    /// Resumes reading from the HTTP interface after the connection has sent bytes to the peer.
+    /// Resumes reading from the HTTP server after the connection has sent bytes to the client.
     func noteSent() { read() }
 
     private func read() {
@@ -98,7 +97,7 @@ final class HTTPRelay: ChannelHandler {
 
     func channelReadable() {}
 
-    /// Called when the HTTP interface has closed its end. Its queued output is still sent to the peer.
+    /// Called when the HTTP server has closed its end. Its queued output is still sent to the client.
     func channelEnded(_ error: Errno?) { finish() }
 
     private func finish() {

@@ -1,23 +1,21 @@
 internal import Base
 internal import SystemIO
 
-/// Visits: a lane that submits work to a sleeping lane runs that work on its own thread, which is cheaper
-/// than waking the other thread. The door is the lock that grants access to a lane's state.
+/// Visits avoid the cost of waking a thread. When lane (event loop) A submits work to a sleeping lane B, the
+/// thread of A runs that work itself: A visits B. For the visit, A takes `door`, the lock on B's state.
 ///
-/// | the target lane | its door is held by | the submitting lane |
-/// | --- | --- | --- |
-/// | runs | its own thread | adds the work to the inbox, which the lane checks before it sleeps |
-/// | sleeps | no thread | visits: locks the door, runs the work, finishes the turn, unlocks |
-/// | is being visited | the visitor | adds the work to the inbox, which the visitor checks before it leaves |
-/// | wakes during a visit | the visitor | does the same; the lane's thread waits for the door |
+/// Submitted work always goes into B's inbox first. What happens next depends on B:
+/// - If B is running, its own thread runs the work before it sleeps.
+/// - If B is sleeping, A takes the lock, runs the work, sends B's queued output and releases the lock.
+/// - If another lane is visiting B, that lane checks the inbox again before it leaves.
+/// - If B's thread wakes up during a visit, it waits for the lock.
 ///
-/// A visitor runs a whole turn except for the parts that need the lane's own thread: waiting for the network,
-/// requests of the append queue, work submitted without `mayVisit`, and timers. If any of these is pending,
-/// or the lane cannot be visited, its thread is woken.
+/// Only B's own thread waits for the network, handles disk appends, fires timers and runs work that was
+/// submitted without `mayVisit`. B's thread is woken if any of these is pending, or if a visit is impossible.
 extension Lane {
-    /// For each sleeping lane that this lane gave work in this turn: runs the work on this thread (a visit),
-    /// or wakes that lane.
-    /// - Returns: whether any lane was visited. It may have submitted work back to this lane.
+    /// Handles each sleeping lane to which this lane has submitted work. The calling thread runs that work
+    /// itself if possible (a visit), and otherwise wakes the sleeping lane.
+    /// - Returns: whether any lane was visited. If so, new work may have been submitted to this lane.
     @discardableResult
     func seeToSleepers() -> Bool {
         var hasVisited = false
@@ -34,14 +32,15 @@ extension Lane {
             wakeUp()
             return false
         }
-        // The door is free but the lane is not asleep: it has not started, has stopped, or is waking up.
+        // Give up if the lane is unlocked but not asleep: it has not started, has stopped, or is waking up.
         guard isAsleep.exchange(false, ordering: .sequentiallyConsistent) else {
             door.release()
             return false
         }
         let hasWorked = isFreeForVisitors
         if hasWorked { workAsVisitor() }
-        // Set `isAsleep` before checking for work, as in `prepareWait`, so that no wake-up is lost.
+        // Set `isAsleep` before checking for new work. A thread that submits work after the check then sees
+        // the flag and wakes the lane.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         let mustRise = needsOwnThread
         door.release()
@@ -49,9 +48,9 @@ extension Lane {
         return hasWorked
     }
 
-    /// Whether another thread may run this lane's inbox: it holds little work, and none that needs the lane's
-    /// own thread. False while appends are in flight: the lane must wake for them soon anyway, and work that
-    /// fails may have to wait for them.
+    /// Whether another thread may run the work that was submitted to this lane. There must be little work,
+    /// and none that needs the lane's own thread. Also, no disk append may be in flight: its completion will
+    /// soon wake the lane anyway, and work that fails may have to wait for that completion.
     private var isFreeForVisitors: Bool {
         if let appendQueue, appendQueue.pendingCount > 0 { return false }
         return inbox.withLock {
@@ -59,8 +58,8 @@ extension Lane {
         }
     }
 
-    /// The maximum number of closures that a visiting thread runs for a sleeping lane. For more, a wake-up is
-    /// worth its cost, and two cores finish sooner.
+    /// The maximum number of queued closures that another thread runs on behalf of a sleeping lane. With more
+    /// closures it is faster to wake the lane, so that both threads work in parallel.
     private static let visitLimit = 8
 
     private func workAsVisitor() {
@@ -75,19 +74,19 @@ extension Lane {
             runInbox()
             turnEnded()
             sendAll()
-            // Repeat, because the lanes that this lane visits may submit work back to it.
+            // Repeat if this lane has run the work of other lanes, which may have submitted new work to it.
         } while seeToSleepers() && roundsLeft > 0 && isFreeForVisitors
         knownNow = nil
         isVisited = false
         owner.store(ownThread, ordering: .relaxed)
     }
 
-    /// How often one visit may run the inbox. Enough for a fetch to go to other lanes and back; longer
-    /// exchanges would delay the visitor's own work.
+    /// How many times in a row another thread may run the queued work of a sleeping lane. The limit allows a
+    /// fetch to be passed to other lanes and back. More rounds would delay that thread's own work.
     private static let visitRounds = 4
 
-    /// Whether the lane's thread must be woken after a visit, because pending work or a new timer cannot wait
-    /// until its sleep ends.
+    /// Whether this lane's thread must be woken after another thread has run its work. That is the case if
+    /// work is still pending, or if a new timer is due before the lane would wake by itself.
     private var needsOwnThread: Bool {
         if mustLookAgain || !dirty.isEmpty || !resumable.isEmpty || backend.isOwed { return true }
         if let appendQueue, appendQueue.pendingCount > 0 { return true }

@@ -4,22 +4,22 @@ public import SystemIO
 
 /// An event loop on one thread. It owns connections, timers and a share of the program's state.
 ///
-/// Except for `submit`, `stop` and the counters, use a lane only on its thread: the first that calls `run` or
-/// `turn`. A turn is one iteration of the loop: wait in the kernel, deliver network events, run submitted
-/// work, fire timers, call `turnEnded`, send queued output. An idle lane sleeps in the kernel.
+/// The lane's thread is the first one that calls `run` or `turn`. Other threads may use only `submit`, `stop`
+/// and the counters. A turn is one iteration of the loop: wait in the kernel, deliver network events, run
+/// submitted work, fire timers, call `turnEnded`, send queued output. An idle lane sleeps in the kernel.
 ///
-/// A sleeping lane may be visited: another lane that has work for it runs that work on its own thread,
-/// because waking a core costs more than most such work (see Lane+Visiting.swift).
+/// Waking a thread costs more than most submitted work. So a lane that submits work to a sleeping lane may
+/// run that work itself. This is called a visit (see Lane+Visiting.swift).
 public final class Lane: @unchecked Sendable {
-    // @unchecked: mutable state is accessed only by the thread that holds `door`, the lane's own or a
-    // visitor's (`isCurrent`). The exceptions are the inbox, which has a lock, and the atomics.
+    // @unchecked: only the thread that holds the lock `door` accesses mutable state. The exceptions are
+    // `inbox`, which has its own lock, and the atomics.
 
     public let index: Int
     public let timeSource: any TimeSource
     public let log: Logger
     public let counters = LaneCounters()
-    /// Histograms of the time from queuing a response until it is written to the socket, one for each
-    /// `ResponseTicket.kind`. A response that is written in the turn in which it was queued counts as 0.
+    /// Histograms of the time from queuing a response until it is written to the socket, one for each request
+    /// type (`ResponseTicket.kind`). The time counts as 0 if both happen in the same iteration of the loop.
     public internal(set) var sendTimes = HistogramTable(
         rowCount: Int(UInt8.max) + 1, bounds: HistogramTable.durations)
     /// The buffer pool for received requests, shared by all lanes of the `LaneGroup`.
@@ -38,7 +38,8 @@ public final class Lane: @unchecked Sendable {
 
     let backend: any NetworkBackend
     private let wake: EventDescriptor
-    /// The identity of the thread that may currently access the lane: its own, or a visiting lane's.
+    /// The ID of the thread that may currently access the lane. This is the lane's own thread, except while
+    /// another thread runs the lane's work on its behalf.
     let owner = Atomic<UInt>(0)
     /// The lock on the lane's state. The lane's own thread releases it while it sleeps.
     let door = LaneDoor()
@@ -56,28 +57,30 @@ public final class Lane: @unchecked Sendable {
     var timers = LaneTimers()
     var knownNow: UInt64?
     var mustLookAgain = false
-    /// Whether the current turn had no network events and no submitted work. Valid in `turnEnded`.
+    /// Whether the current iteration of the event loop had no network events and no submitted work. Read it
+    /// from the `turnEnded` callback.
     public internal(set) var isQuiet = false
     private var watches: [DescriptorWatch] = []
     private(set) var appendQueue: (any AppendQueue)?
     private var pollAppendQueue: () -> Void = {}
 
-    /// Connections with output to send at the end of the turn; `resumable` lists those that may read again.
-    /// Each list is swapped with a second array while it is processed, so that it can take new entries.
+    /// The connections that have output to send at the end of this iteration of the event loop. The list is
+    /// swapped with `sending` before it is processed, so that connections can be added meanwhile.
     private(set) var dirty = ContiguousArray<Connection>()
     private var sending = ContiguousArray<Connection>()
     private(set) var resumable = ContiguousArray<Connection>()
     private var resuming = ContiguousArray<Connection>()
-    /// Sleeping lanes to which this lane has submitted work, and which it must still visit or wake.
+    /// The sleeping lanes to which this lane has submitted work. This lane must still wake each of them, or
+    /// run that work itself.
     var sleepers = ContiguousArray<Lane>()
     /// Connections that wait for request memory, in order of arrival.
     private var starving = Backlog<Connection>()
     var connections = ConnectionTable()
     var arena: OutboundArena
-    /// The slices for the next send call. Kept between calls to reuse the array's capacity.
+    /// The list of buffers for the next send system call. It is kept between calls to avoid allocations.
     var scratch = ContiguousArray<BufferSlice>()
-    /// The buffer in which small pieces are gathered into TLS records. Its content is valid for one call
-    /// only.
+    /// A scratch buffer that collects small pieces of output, so that they are encrypted as one TLS record.
+    /// All connections of the lane share it, so each send overwrites it.
     lazy var encryptionRoom = IOBuffer(byteCount: Connection.encryptedByteCount)
     let refusals: BoundedLog
     /// The most recent log lines about refused connections, oldest first.
@@ -85,21 +88,22 @@ public final class Lane: @unchecked Sendable {
     /// Whether the lane is shutting down: it stops when its last connection has closed.
     var isDraining = false
 
-    /// A submitted closure. The struct saves allocations: Swift wraps a bare closure in another one each time
-    /// it enters or leaves a generic container.
+    /// A submitted closure, wrapped in a struct to save allocations. Swift would allocate a wrapper each time
+    /// a bare closure is put into or taken out of a generic container.
     struct Work: Sendable {
         let run: @Sendable () -> Void
     }
 
     struct Inbox: Sendable {
         var work = Backlog<Work>()
-        /// Whether some of the work must run on the lane's own thread, not on a visiting lane's.
+        /// Whether some of the queued work must run on the lane's own thread. If so, no other thread may run
+        /// the queue on the lane's behalf.
         var isOwnThreads = false
         var isClosed = false
     }
 
-    /// The maximum number of submitted closures that may wait for a lane. It is higher than the requests of
-    /// all connections together can cause.
+    /// The maximum number of submitted closures that may wait for a lane. The limit is so high that client
+    /// requests alone cannot reach it.
     public static let inboxLimit = 1 << 22
 
     /// Creates a lane. It does nothing until a thread calls `run` or `turn`.
@@ -139,11 +143,11 @@ public final class Lane: @unchecked Sendable {
         return isTaken
     }
 
-    /// Queues `work` from another lane, `sender`, which defers the wake-up until it has handled the events of
-    /// its turn. All work that it submits in that turn then shares one wake-up, which costs as much as
-    /// appending a batch.
-    /// - Parameter mayVisit: true for short work that the sender's thread may run itself if this lane sleeps.
-    ///   That saves the wake-up.
+    /// Queues `work` on this lane from another lane, `sender`. If this lane sleeps, `sender` wakes it only
+    /// after handling its own current events. Many submissions then share one wake-up. This matters because a
+    /// wake-up takes about as long as appending a record batch.
+    /// - Parameter mayVisit: true for short work. If this lane sleeps, the sender's thread may then run the
+    ///   work itself, which saves the wake-up.
     public func submit(
         from sender: Lane, mayVisit: Bool = false, _ work: @escaping @Sendable () -> Void
     ) -> Bool {
@@ -210,14 +214,16 @@ public final class Lane: @unchecked Sendable {
         now.adding(milliseconds: delay)
     }
 
-    /// The next multiple of a period on the monotonic clock. Periodic duties that are scheduled for it share
-    /// one wake-up, which costs an idle lane more than the duties do.
+    /// The next time on the monotonic clock that is a multiple of `period`, in nanoseconds. Periodic tasks
+    /// that use this time all run after the same wake-up. That saves CPU on an idle lane, where waking up
+    /// costs more than the tasks do.
     public func nextMoment(everyMilliseconds period: Int64) -> UInt64 {
         let length = UInt64.nanoseconds(milliseconds: max(period, 1))
         return (now / length + 1).multipliedSaturated(by: length)
     }
 
-    /// Makes the next turn poll without blocking. `isQuiet` then shows whether new events or work arrived.
+    /// Makes the next iteration of the event loop check for events without sleeping. During that iteration,
+    /// `isQuiet` tells whether any events or work have arrived.
     public func lookAgain() { mustLookAgain = true }
 
     /// Allocates `byteCount` bytes for a response, which the caller must fill right away. This is cheap,
@@ -238,8 +244,8 @@ public final class Lane: @unchecked Sendable {
         watches.append(watch)
     }
 
-    /// Makes completions of `queue` wake the lane, as network events do. The lane calls `poll` when
-    /// completions are ready, and `poll` must poll the queue without blocking.
+    /// Registers a queue of asynchronous disk writes, so that a finished write wakes the lane. The lane then
+    /// calls `poll`, which must collect the finished writes from `queue` without blocking.
     public func attach(_ queue: any AppendQueue, poll: @escaping () -> Void) throws(IOError) {
         invariant(appendQueue == nil, "a second append queue for lane \(index)")
         appendQueue = queue
@@ -256,7 +262,8 @@ public final class Lane: @unchecked Sendable {
         defer { door.release() }
         inbox.withLock { $0.isClosed = true }
         runInbox()
-        // Close connections that were assigned after draining. Otherwise their peers would wait forever.
+        // Close any connections that this lane received during its shutdown. Otherwise their peers would wait
+        // forever.
         closeConnections()
         turnEnded()
         sendAll()
@@ -268,7 +275,8 @@ public final class Lane: @unchecked Sendable {
     /// Releases pending timers and queued connections after the event loop has stopped. They form reference
     /// cycles with the lane, which would leak it and its file descriptors.
     private func dropWaiting() {
-        // Freed after the exchange, because a handler may cancel a timer when it is freed.
+        // Replace `timers` first and free the old timers afterwards. Freeing a timer's handler can call
+        // `cancel`, which accesses `timers`.
         _ = exchange(&timers, with: LaneTimers())
         dirty = []
         resumable = []
@@ -289,7 +297,8 @@ public final class Lane: @unchecked Sendable {
         isQuiet = !broughtEvents && !broughtWork
         fireTimers()
         resumeAll()
-        // Run the work that visited lanes submitted back now, so that the same `turnEnded` flushes it.
+        // Running the work of sleeping lanes can submit new work to this lane. Run that now, so that the
+        // `turnEnded` below flushes its results too.
         if seeToSleepers() { runInbox() }
         turnEnded()
         if let appendQueue, appendQueue.hasDeliverableEvents { pollAppendQueue() }
@@ -318,7 +327,7 @@ public final class Lane: @unchecked Sendable {
             sleepDeadline = deadline
             let left = deadline > now ? deadline - now : 0
             if left == 0 { return 0 }
-            // Cap the wait: the kernel adds it to its clock in 63 bits, which must not overflow.
+            // Cap the wait, because the kernel adds it to the current time in a signed 64-bit integer.
             wait = min(wait ?? .max, left, UInt64(Int64.max / 2))
             // Discard the cached time, which is stale after the wait.
             knownNow = nil

@@ -14,7 +14,8 @@ public final class LaneGroup: @unchecked Sendable {
     private let log: Logger
 
     /// Creates the lanes without starting their threads.
-    /// - Parameter longestFrame: the largest frame size of any listener. Request memory always fits one.
+    /// - Parameter longestFrame: the largest frame that any listener accepts, in bytes. The memory limit for
+    ///   requests is raised if such a frame would not fit.
     /// - Throws: if the kernel refuses a back end or file descriptors.
     public init(
         _ settings: LaneSettings, longestFrame: Int = TransportSettings().maximumFrameByteCount,
@@ -22,7 +23,8 @@ public final class LaneGroup: @unchecked Sendable {
     ) throws(IOError) {
         invariant(settings.laneCount > 0, "\(settings.laneCount) lanes")
         self.log = log
-        // The pool rounds sizes up to a size class, which adds up to a quarter.
+        // The request memory must fit the longest frame, which the pool may round up by a quarter, plus 1 MiB
+        // for each lane.
         let least = longestFrame + longestFrame / 4 + settings.laneCount << 20
         requestMemory = BufferPool(
             limitByteCount: max(settings.requestMemoryByteCount, least),

@@ -25,7 +25,8 @@ public struct ListenerConfiguration: Sendable {
     }
 }
 
-/// A listening socket. One lane accepts its connections and assigns each to the lane with the fewest.
+/// A listening socket. One lane (thread) accepts all its connections, and assigns each new connection to the
+/// lane that has the fewest connections.
 public final class Listener: @unchecked Sendable {
     // @unchecked: `acceptor` is accessed only on its lane, and the other properties are immutable.
 
@@ -62,8 +63,8 @@ public final class Listener: @unchecked Sendable {
             socket, name: configuration.name, sides: sides, on: lanes.laneForAccepting(), limits, log)
     }
 
-    /// Logs configured socket buffer sizes that exceed the kernel's maximum. Such sizes are not set, and the
-    /// kernel sizes the buffer itself; see `SocketBufferLimits`.
+    /// Logs each configured socket buffer size that exceeds the kernel's maximum. Such a size is ignored, and
+    /// the kernel chooses the buffer size instead; see `SocketBufferLimits`.
     private static func noteBuffers(_ options: SocketOptions, _ log: Logger) {
         let limits = SocketBufferLimits.ofKernel
         for (parameter, wanted, maximum) in [
@@ -225,7 +226,8 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     }
 }
 
-/// The part of a listener on one lane: owns its connections there and passes their frames to the handler.
+/// A listener has one `ListenerSide` for each lane (thread). It owns the listener's connections on that lane,
+/// and passes their frames to the lane's `FrameHandler`.
 final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     // @unchecked: mutable state is accessed only on `lane`.
     let lane: Lane
@@ -259,7 +261,7 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
         connection.begin()
     }
 
-    /// Removes a closed connection from the lane's load and from the counts of `ConnectionLimits`.
+    /// Subtracts a closed connection from the connection counts of the lane and of `ConnectionLimits`.
     func forget(_ host: HostAddress) {
         lane.connectionLoadChanged(by: -1)
         limits.release(host)

@@ -43,7 +43,8 @@ public struct OutboundPayload: Sendable {
     private(set) var rest: [OutboundPiece] = []
     /// The total size of all pieces.
     public private(set) var byteCount = 0
-    /// For a response, the row of `Lane.sendTimes` in which it is counted; see `ResponseTicket.kind`.
+    /// For a response, the type of its request (the API key), which selects the histogram in
+    /// `Lane.sendTimes`.
     var kind = UInt8.max
 
     public init() {}
@@ -82,7 +83,8 @@ public struct OutboundPayload: Sendable {
     }
 }
 
-/// A bump allocator for small outgoing data. Its buffer is reused once all slices of it have been sent.
+/// A bump allocator for small outgoing data: it hands out consecutive ranges of one buffer. The buffer is
+/// reused once all of those ranges have been sent.
 struct OutboundArena {
     private let pool: BufferPool
     private var current: IOBuffer?
@@ -112,7 +114,8 @@ struct OutboundArena {
     }
 
     private func fresh(_ byteCount: Int) -> IOBuffer {
-        // A response cannot wait for memory. Above the limit, connections that hold much of it are closed.
+        // Allocate even above the pool's limit, because a response cannot wait for memory. The lane gets
+        // memory back by closing stalled connections with many unsent bytes.
         pool.takeAlways(byteCount: byteCount)
     }
 }

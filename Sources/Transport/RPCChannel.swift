@@ -22,11 +22,13 @@ public final class RPCChannel: ConnectionOwner {
     private var connection: Connection?
     private weak var delegate: (any RPCChannelDelegate)?
     private var connectTimer: TimerID?
-    /// Whether the connection is established and not closed. Sent frames may still wait in memory.
+    /// Whether the connection is established and not closed. True does not mean that the frames passed to
+    /// `send` have reached the server.
     public private(set) var isConnected = false
 
-    /// Settings with shorter time-outs than a listener's. Unlike a client, a server reads continuously, so
-    /// one that stops reading or acknowledging TCP data is considered dead.
+    /// The default settings for outgoing connections, with shorter time-outs than for accepted ones. The peer
+    /// is a server, and a healthy server reads continuously. So it is considered dead if it stops reading or
+    /// stops acknowledging TCP data.
     public static let defaultSettings: TransportSettings = {
         var settings = TransportSettings()
         settings.stallMilliseconds = 60_000

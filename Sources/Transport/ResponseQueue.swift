@@ -1,20 +1,24 @@
 internal import Base
 public import SystemIO
 
-/// A long-running request, such as a waiting fetch, that holds a `ResponseTicket` and memory.
+/// A long-running request, such as a waiting fetch, that must be notified if its connection closes. It
+/// registers with `ResponseTicket.hold`.
 public protocol TicketHolder: AnyObject {
     /// Called once, on the connection's lane, when the connection has closed and needs no response any more.
     func connectionEnded()
 }
 
-/// The handle for responding to one request. It reserves the response's slot in the connection's order.
+/// The handle for responding to one request. Responses are sent in request order, regardless of the order in
+/// which their tickets are completed.
 ///
-/// Complete it exactly once, now or later, on the connection's lane. A ticket that is never completed blocks
-/// all later responses of the connection. Completing it after the connection has closed does nothing.
+/// Complete a ticket exactly once, now or later, on the connection's lane (thread). A ticket that is never
+/// completed blocks all later responses of the connection. Completing it after the connection has closed does
+/// nothing.
 public struct ResponseTicket: Sendable {
     public let connection: Connection
     let sequence: UInt64
-    /// The row of `Lane.sendTimes` in which the response is counted. The default is the last row.
+    /// The type of the request, for metrics; the broker sets it to the API key. It selects the histogram in
+    /// `Lane.sendTimes` that records how long sending the response takes.
     public var kind = UInt8.max
 
     init(connection: Connection, sequence: UInt64) {
@@ -44,9 +48,9 @@ public struct ResponseTicket: Sendable {
     /// The bytes that `complete(framed:)` needs reserved before a response, for its length prefix.
     public static let lengthByteCount = Connection.lengthByteCount
 
-    /// Registers a request that will wait for long. `holder` is notified if the connection closes first.
-    /// Until the ticket is completed, `byteCount` counts towards the connection's memory limit, like unsent
-    /// responses.
+    /// Registers a long-running request, such as a waiting fetch. `holder` is notified if the connection
+    /// closes before the response is complete. `byteCount` is the memory that the request occupies. It counts
+    /// towards the connection's memory limit until the response is complete.
     public func hold(_ holder: any TicketHolder, byteCount: Int) {
         connection.hold(sequence, holder, byteCount: byteCount)
     }
@@ -96,7 +100,8 @@ struct ResponseQueue {
         return head + UInt64(places.count - 1)
     }
 
-    /// Registers the holder of a ticket and its memory. Does nothing if the response is already complete.
+    /// Registers request number `sequence` as long-running, with the memory that it occupies and the object
+    /// to notify if the connection closes. Does nothing if the response is already complete.
     mutating func hold(_ sequence: UInt64, _ holder: any TicketHolder, byteCount: Int) {
         guard sequence >= head, case .waiting = places[Int(sequence - head)] else { return }
         letGo(sequence)
@@ -151,7 +156,7 @@ struct ResponseQueue {
     }
 
     /// Empties the queue when the connection closes.
-    /// - Returns: the ticket holders, which the caller must notify.
+    /// - Returns: the long-running requests, which the caller must notify of the close.
     mutating func removeAll() -> [any TicketHolder] {
         defer { holdings = [:] }
         head += UInt64(places.count)

@@ -12,14 +12,14 @@ public struct TransportSettings: Sendable {
     /// A connection with no request in flight is closed after this time without traffic
     /// (connections.max.idle.ms).
     public var idleMilliseconds: Int64 = 600_000
-    /// The time-out for receiving the rest of a frame once it has begun. It is extended by the time that the
-    /// frame's size takes at `leastBytesPerSecond`.
+    /// The time-out for receiving the rest of a frame after its first bytes. Large frames get extra time:
+    /// their size divided by `leastBytesPerSecond`.
     public var frameMilliseconds: Int64 = 30_000
     public var leastBytesPerSecond = 64 << 10
     /// A connection is closed if its peer reads none of the pending bytes for this time
-    /// (dmq.connections.max.stall.ms). Clients that process a large response before they read again can pause
-    /// for minutes; Kafka closes them after connections.max.idle.ms. While response memory is short, a
-    /// stalled connection that holds much of it is closed after a second.
+    /// (dmq.connections.max.stall.ms). The default is long, because a client may pause for minutes to process
+    /// a large response; Kafka waits for connections.max.idle.ms. If the node is short of memory for
+    /// responses, a stalled connection with many unsent bytes is closed after only a second.
     public var stallMilliseconds: Int64 = 600_000
     /// Socket options: buffer sizes (socket.send.buffer.bytes, socket.receive.buffer.bytes) and the TCP
     /// keep-alive that detects dead peers.

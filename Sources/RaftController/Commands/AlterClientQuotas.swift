@@ -50,7 +50,8 @@ public struct AlterClientQuotas: ControllerCommand {
                 }
                 let kind = try QuotaEntityKind(change.entity)
                 let current = image.clientQuotas[change.entity]
-                // Collected apart, so that a refused entity changes nothing.
+                // Collect this entity's records separately, so that none is written if one of its quotas is
+                // invalid.
                 var new: [MetadataRecord] = []
                 for (key, value) in change.values.sorted(by: { $0.key < $1.key }) {
                     try kind.check(key, value)
@@ -76,7 +77,7 @@ private enum QuotaEntityKind {
     case address
 
     private static let clientKeys: [String: Bool] = [
-        // True for the quotas whose value must be a whole number.
+        // Maps each valid quota key to whether its value must be a whole number.
         "producer_byte_rate": true, "consumer_byte_rate": true, "request_percentage": false,
         "controller_mutation_rate": false,
     ]

@@ -104,7 +104,7 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         _ text: String, _ operation: ConfigurationOperation, _ value: String
     ) -> String {
         func parts(_ text: String) -> [String] { text.split(separator: ",").map(String.init) }
-        // Clients control the length of both lists, so use sets to avoid quadratic time.
+        // A client can send very long lists, so look entries up in sets to avoid quadratic time.
         let entries = parts(text)
         if operation == .subtract {
             let removed = NameSet(parts(value))
@@ -158,7 +158,7 @@ public struct AlterConfigurations: ControllerCommand {
     }
 }
 
-/// The validation and record building that `AlterConfigurations` and its incremental variant share.
+/// The validation and record building that AlterConfigs and IncrementalAlterConfigs have in common.
 private enum ConfigurationPlan {
     static func decide<Changes>(
         _ plans: [(ConfigurationResource, Changes)], _ image: MetadataImage, _ context: DecisionContext,

@@ -3,8 +3,9 @@ public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
 
-/// A partition leader's request to change the in-sync replicas (KIP-497, KIP-841). While a partition has no
-/// leader, crashed replicas also use it to report their log end.
+/// A partition leader's request to change the in-sync replicas (KIP-497, KIP-841). The request has a second
+/// use while a partition has no leader: replicas that have restarted after a crash report where their logs
+/// end, so that the controller can elect the one with the longest log.
 public struct AlterPartition: ControllerCommand {
     /// The requested change of one partition.
     public struct Change: Hashable, Sendable {
@@ -110,7 +111,8 @@ public struct AlterPartition: ControllerCommand {
                 let record = transition(change, before, rules[topic.name], image).record()
                 if let record { records.append(.partitionChange(record)) }
                 let after = record.map { before.applying($0) } ?? before
-                // The change may move the leadership: it can end a reassignment or a controlled shutdown.
+                // The requesting broker may no longer be the leader: its change can complete a reassignment,
+                // or let another replica take over during a controlled shutdown.
                 result =
                     after.leader == brokerID || change.report != nil
                     ? .success(AlteredPartition(after))
@@ -148,7 +150,8 @@ public struct AlterPartition: ControllerCommand {
             return transition
         }
         var inSync = partition.replicas.filter { change.inSyncReplicas.keys.contains($0) }
-        // A leader in controlled shutdown hands over as soon as another replica is in sync.
+        // If the leader is shutting down and another replica is in sync, remove the leader from the in-sync
+        // replicas, so that another replica is elected.
         if inSync.count > 1, !image.canLead(brokerID, partition) { inSync.removeAll { $0 == brokerID } }
         transition.inSyncReplicas = inSync
         transition.recoveryState = change.leaderRecoveryState
@@ -162,7 +165,8 @@ public struct AlterPartition: ControllerCommand {
         _ change: Change, _ partition: PartitionImage, _ image: MetadataImage
     ) throws(CommandRefusal) {
         if change.report != nil {
-            // Ignore the partition epoch, because the reports of other crashed replicas increase it.
+            // A crashed replica is reporting its log end. Do not check the partition epoch, because each
+            // report of another crashed replica increases it.
             if partition.leader == PartitionImage.noLeader, change.leaderEpoch == partition.leaderEpoch {
                 return
             }
@@ -188,7 +192,8 @@ public struct AlterPartition: ControllerCommand {
         }
         for (id, epoch) in named.sorted(by: { $0.key < $1.key }) {
             let known = image.brokers[id]?.epoch
-            // The leader stays eligible during its controlled shutdown. Its broker epoch was checked before.
+            // The requesting leader may stay in sync even during its controlled shutdown. Its broker epoch
+            // has already been checked.
             let isActive = id == brokerID || image.canLead(id, partition)
             guard isActive, epoch ?? known == known else {
                 throw CommandRefusal(
@@ -199,7 +204,8 @@ public struct AlterPartition: ControllerCommand {
     }
 
     private func checkEpochs(_ change: Change, _ partition: PartitionImage) throws(CommandRefusal) {
-        // The leader has newer metadata than this node, so another node must be the active controller.
+        // If the request has a higher epoch than this controller knows, this controller's metadata are stale,
+        // so another node must have become the active controller.
         if change.leaderEpoch > partition.leaderEpoch || change.partitionEpoch > partition.partitionEpoch {
             throw CommandRefusal(
                 .notController,

@@ -78,8 +78,9 @@ public struct AlterPartitionReassignments: ControllerCommand {
         return transition.record()
     }
 
-    /// The original replicas, for cancelling a reassignment. Throws if none is in progress, or if cancelling
-    /// would lose committed records and unclean elections are off.
+    /// Returns the replicas that a partition gets back when its reassignment is cancelled. Throws if no
+    /// reassignment is in progress. Also throws if none of those replicas has all committed records, unless
+    /// unclean elections are enabled.
     private func replicasToReturnTo(
         _ place: TopicPartition, _ partition: PartitionImage, _ rules: ReplicationRules.Topic
     ) throws(CommandRefusal) -> [Int32] {

@@ -100,12 +100,12 @@ public struct AssignReplicas: ControllerCommand {
         return transition.record()
     }
 
-    /// Whether the replica has kept its records in the new directory, rather than starting an empty log
-    /// there.
+    /// Whether a replica still has its records after its broker has reported a different log directory for
+    /// it.
     ///
-    /// A broker reports `unassigned` if none of its directories has the partition. If the old directory is
-    /// gone, a log in another one may be new. A partition's only replica always counts as complete, because
-    /// no other replica has more records.
+    /// False if the broker reports `unassigned`, which means that none of its directories has the partition.
+    /// Also false if the old directory is gone, because the broker may then have created an empty log. Always
+    /// true if the old directory is unknown, or if the partition has no other replica to copy from.
     private func hasLog(
         _ assignment: Assignment, _ partition: PartitionImage, from old: DirectoryID, _ broker: BrokerImage
     ) -> Bool {

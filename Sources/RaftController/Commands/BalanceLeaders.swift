@@ -1,9 +1,9 @@
 public import ClusterMetadata
 internal import KafkaProtocol
 
-/// Moves leaderships back to preferred replicas, elects leaders for leaderless partitions where possible, and
-/// completes reassignments that only waited for a broker. Runs every
-/// `leader.imbalance.check.interval.seconds`.
+/// The periodic leader election, which runs every `leader.imbalance.check.interval.seconds`. It moves
+/// leaderships back to preferred replicas, and elects leaders for leaderless partitions where possible. It
+/// also completes reassignments whose target replicas are all in sync and active by now.
 public struct BalanceLeaders: ControllerCommand {
     /// The result of one round of balancing.
     public struct Outcome: Hashable, Sendable {

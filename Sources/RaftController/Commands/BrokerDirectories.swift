@@ -9,8 +9,9 @@ struct BrokerDirectories {
     /// The directories that take no new replicas; nil if the heartbeat does not report them.
     let cordoned: [DirectoryID]?
 
-    /// The records for newly failed or cordoned directories; empty if nothing changed. Replicas in failed
-    /// directories lose their leadership and leave the in-sync replicas.
+    /// Returns the metadata records that mark the broker's directories as failed or cordoned (closed to new
+    /// replicas); empty if nothing changed. The records also remove replicas in failed directories from the
+    /// leadership and the in-sync replicas.
     func records(
         of broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {

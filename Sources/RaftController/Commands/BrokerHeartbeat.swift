@@ -54,7 +54,8 @@ public struct BrokerHeartbeat: ControllerCommand {
         }
         let news = directories.records(of: broker, image, context)
         if !news.isEmpty {
-            // Handle only the directories now. The next heartbeat repeats the broker's other requests.
+            // Write only the directory changes now. If the broker also asked to be fenced, unfenced or shut
+            // down, it asks again in its next heartbeat.
             return context.decision(Outcome(isFenced: broker.isFenced, mayShutDown: false), news)
         }
         if wantsShutDown { return shutDown(broker, image, context) }
@@ -84,14 +85,14 @@ public struct BrokerHeartbeat: ControllerCommand {
             Outcome(isFenced: false, mayShutDown: false), changes, last: .brokerRegistrationChange(record))
     }
 
-    /// Controlled shutdown: moves the broker's leaderships to other brokers where possible. It keeps the rest
-    /// until it exits, because a partition without a leader would help no client.
+    /// Controlled shutdown: moves the broker's leaderships to other brokers. If no other broker can lead a
+    /// partition, this broker leads it until it exits, so that the partition stays available for longer.
     private func shutDown(
         _ broker: BrokerImage, _ image: MetadataImage, _ context: DecisionContext
     ) -> Decision<Outcome> {
         let changes = PartitionChanges.removing(broker.id, image, context.policy, keepsLeader: true)
-        // A broker that hands over no leadership may stop now. Otherwise it may stop with the next heartbeat,
-        // which gives the new leaders time to learn of the change.
+        // If no leadership moves, the broker may stop now. Otherwise it must wait for its next heartbeat,
+        // which gives the new leaders time to learn that they lead.
         let handsOver = changes.contains { record in
             guard case .partitionChange(let change) = record else { return false }
             return image.topics[change.topicID, change.partitionID]?.leader == broker.id

@@ -1,15 +1,15 @@
 public import ClusterMetadata
 
-/// Detects that the process of a broker whose connection closed has ended, so that it is fenced immediately
-/// and not after its session time-out. This is a state machine without clock or network: the active
-/// controller executes its steps. Unclear cases are left to the session time-out.
+/// Detects a dead broker quickly, so that it is fenced without waiting for its session time-out. When a
+/// broker's connection closes, the active controller probes the broker by connecting to it. This type is a
+/// state machine that only decides the steps; the controller executes them.
 ///
-/// | answer of the broker's listener | meaning | next step |
+/// | result of the probe | meaning | next step |
 /// | --- | --- | --- |
-/// | `refused` | no process listens at the address | `fence` |
-/// | `closed` | the process may be ending | `probe` again, `maximumProbeCount` times in all |
-/// | `answered` | the process is running, or its successor | none |
-/// | `silent` | the process is paused, or the network has failed | none |
+/// | `refused` | no process listens at the broker's address | fence the broker |
+/// | `closed` | the process may be exiting | probe again, up to `maximumProbeCount` probes |
+/// | `answered` | the broker is running, or has restarted | none |
+/// | `silent` | the process is paused, or the network has failed | leave it to the session time-out |
 public struct BrokerLossCheck {
     /// The next action that the controller's node must execute.
     public enum Step: Hashable, Sendable {
@@ -39,15 +39,16 @@ public struct BrokerLossCheck {
     /// The probes in progress, by node ID: at most one for each registered broker.
     private var probes: [Int32: Probe] = [:]
 
-    /// The maximum probes per closed connection. A killed process closes its sockets one by one within a few
-    /// milliseconds; with pauses that double from 10 ms, the probes span 70 ms.
+    /// How often a broker is probed at most after its connection has closed. A killed process needs a few
+    /// milliseconds to close all its sockets, so the first probe may come too early. The pauses between the
+    /// probes are 10, 20 and 40 ms.
     static let maximumProbeCount = 4
     static let firstPauseMilliseconds: Int64 = 10
 
     public init() {}
 
-    /// Reports that a broker closed or reset a connection. Returns the first probe, unless the broker is
-    /// fenced or already being probed.
+    /// Call this when a broker has closed or reset a connection. Returns the step that probes whether the
+    /// broker is still running; nil if it is already fenced or being probed.
     public mutating func connectionClosed(by brokerID: Int32, _ image: MetadataImage) -> Step? {
         guard let broker = image.brokers[brokerID], !broker.isFenced,
             probes[brokerID]?.brokerEpoch != broker.epoch

@@ -2,18 +2,19 @@ internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 
-/// Keeps a single cluster-wide `min.insync.replicas` in the metadata while eligible leader replicas are
-/// tracked (KIP-966).
+/// Ensures that the metadata hold one cluster-wide `min.insync.replicas` while eligible leader replicas
+/// (KIP-966) are enabled.
 ///
-/// The controller assumes that a replica has all committed records if it left the in-sync replicas when too
-/// few remained to commit more. That would be wrong if the leader's configuration file had a lower minimum
-/// than the controller's, so the value in the metadata must override the files.
+/// A leader commits no records while fewer replicas than this minimum are in sync. The controller relies on
+/// that: a replica that drops out at such a time still has all committed records, and may be elected. This is
+/// safe only if leader and controller use the same minimum. So the value in the metadata overrides the
+/// configuration files of the nodes.
 enum ClusterMinimum {
     private static let name = ReplicationRules.minimumSetting
 
-    /// The records to append after the feature changes `features`: they remove per-broker values of
-    /// `min.insync.replicas`, and set the cluster-wide value to this node's if it is missing. Empty if
-    /// neither is needed, or eligible leaders are not tracked.
+    /// Returns the records that make `min.insync.replicas` the same on all brokers. They remove per-broker
+    /// values, and set a missing cluster-wide value to the one configured on this node. Returns no records
+    /// unless eligible leader replicas are enabled once `features` is applied.
     static func records(
         following features: [MetadataRecord], _ image: MetadataImage, _ policy: CommandPolicy
     ) -> [MetadataRecord] {
@@ -25,8 +26,8 @@ enum ClusterMinimum {
         if after.configurations[.allBrokers][name] == nil {
             settings.append(record(broker: "", String(policy.minimumInSyncReplicas)))
         }
-        // Settings after partition changes: if a crash leaves only a prefix of the records, the settings are
-        // still missing, so the next controller repeats the whole step.
+        // Write the partition changes first and the settings last. If a crash interrupts the writing, the
+        // settings are still missing, so the next controller repeats the whole step.
         return PartitionChanges.following(settings, after, policy) + settings
     }
 

@@ -90,7 +90,8 @@ public struct CreatePartitions: MutatingCommand {
         }
         let added = growth.partitionCount - present
         try context.checkCount(recordCount + Int(added))
-        // Each earlier record of this command adds one partition, so `recordCount` counts towards the limit.
+        // `recordCount` is the number of partitions that this request has already added to other topics. They
+        // count towards the limit too.
         try context.policy.partitionLimit?.check(
             Int(added), besides: image.topics.partitionCount + recordCount)
         let factor = topic.partitions.first?.replicas.count ?? 1

@@ -112,7 +112,8 @@ public struct CreateTopics: MutatingCommand {
         var plainNames: NameDictionary<String> = [:]
         var partitionCount = 0
 
-        /// An existing or new topic whose name collides with `name` in metrics, where '.' equals '_'.
+        /// Returns an existing or just created topic whose name equals `name` when '.' and '_' are treated as
+        /// the same character. Two such topics would have the same name in metrics.
         func lookalike(of name: String) -> String? {
             image.topics.lookalike(of: name) ?? plainNames[TopicsImage.plain(name)]
         }
@@ -225,7 +226,8 @@ public struct CreateTopics: MutatingCommand {
 
 /// Builds and validates new partitions, for `CreateTopics` and `CreatePartitions`.
 enum NewPartition {
-    /// The record of a new partition: all active replicas are in sync, since all are empty.
+    /// Returns the record that creates a partition. All replicas on active brokers start in sync, because all
+    /// logs are still empty.
     static func record(
         _ topicID: TopicID, _ number: Int32, replicas: [Int32], _ image: MetadataImage
     ) -> PartitionRecord {

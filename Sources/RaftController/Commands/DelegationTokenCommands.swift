@@ -44,13 +44,15 @@ extension DelegationTokenRecord {
 /// Creates a delegation token, with which clients authenticate as the token's owner (KIP-48).
 public struct CreateDelegationToken: ControllerCommand {
     public var owner: Principal
-    /// The owner's principal as earlier releases derived it from the certificate; nil if it is the same.
+    /// The principal that earlier dmq releases derived from the owner's TLS certificate. They spelled some
+    /// certificate subjects differently. Nil if it equals `owner`.
     public var formerOwner: Principal?
     /// The user that requests the token, which may differ from its owner (KIP-373).
     public var requester: Principal
     /// Users besides the owner that may renew and expire the token.
     public var renewers: [Principal]
-    /// The token's maximum lifetime, capped by `terms`; 0 or less selects the maximum of `terms`.
+    /// The requested maximum lifetime of the token. If it is 0 or less, or exceeds the configured maximum
+    /// `terms.maximumMilliseconds`, that maximum is used.
     public var milliseconds: Int64
     public var terms: DelegationTokenOptions
 
@@ -106,7 +108,8 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
 
     public var tokenID: String
     public var user: Principal
-    /// The user's principal as earlier releases derived it from the certificate; nil if it is the same.
+    /// The principal that earlier dmq releases derived from the user's TLS certificate. They spelled some
+    /// certificate subjects differently. Nil if it equals `user`.
     public var formerUser: Principal?
     public var change: Change
 

@@ -93,7 +93,8 @@ public struct ElectLeaders: ControllerCommand {
                 .eligibleLeadersNotAvailable, "none of its replicas, \(partition.replicas), is active")
     }
 
-    /// The last resort of an unclean election: elects a replica on an active broker although its log is lost.
+    /// The last resort of an unclean election: elects a replica that has lost its whole log, so the partition
+    /// restarts empty. Returns nil if no active broker has such a replica.
     private func emptyLeader(
         _ transition: inout PartitionTransition, _ image: MetadataImage
     ) -> PartitionChangeRecord? {

@@ -48,7 +48,8 @@ public struct UnregisterBroker: ControllerCommand {
         } _: { transition in
             transition.inSyncReplicas.removeAll { $0 == id }
             transition.departing = id
-            // If this is the only replica with all committed records, it stays eligible in case it returns.
+            // The unregistered broker may no longer be elected. The exception is a partition for which no
+            // other replica has all committed records: that partition waits for the broker to return.
             let partition = transition.partition
             let complete = partition.inSyncReplicas + partition.eligibleLeaders
             if complete != [id] { transition.loss = .lastRecords(id) }

@@ -3,16 +3,16 @@ internal import RecordFormat
 
 /// Adds replicas to topics that have too few because the cluster had too few brokers when they were created.
 ///
-/// | topic | grows | up to |
-/// | --- | --- | --- |
-/// | internal | whenever it has too few replicas | its own setting |
-/// | other | when a broker joins, if all brokers had a replica of it before | `default.replication.factor` |
+/// - An internal topic grows whenever it has fewer replicas than its configured replication factor.
+/// - Any other topic grows when a new broker joins, but only if every earlier broker has a replica of it. It
+///   grows up to `default.replication.factor`.
 ///
 /// A topic that was created with fewer replicas than brokers does not grow, because that was intended.
 public struct GrowReplicas: ControllerCommand {
     /// The replication factors of internal topics, by name.
     public var internalFactors: [String: Int]
-    /// A broker that has just become active; it counts as new while it has no replicas.
+    /// The ID of a broker that has just become active. Topics other than internal ones grow only if this
+    /// broker is new, which means that it has no replicas yet.
     public var joined: Int32?
 
     /// The default of `default.replication.factor` and of the settings for internal topics.
@@ -45,7 +45,8 @@ public struct GrowReplicas: ControllerCommand {
             moves.outcome.count { $0.refusal == nil }, records: moves.records, isAtomic: moves.isAtomic)
     }
 
-    /// The number of brokers that hold replicas, if `joined` is a new broker without any; else nil.
+    /// The number of brokers that held replicas before the broker `joined` was added to the cluster. Nil if
+    /// no broker has joined, or if that broker is not new because it already holds replicas.
     private func brokersBeforeJoin(_ image: MetadataImage) -> Int? {
         guard let joined, image.topics.replicaCounts[joined] == nil else { return nil }
         return image.topics.replicaCounts.count

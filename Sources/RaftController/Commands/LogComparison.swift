@@ -1,6 +1,7 @@
 public import ClusterMetadata
 
-/// The log end that a crashed replica reports to the controller while its partition has no leader.
+/// The end of a replica's log, which the replica reports to the controller after a crash if the partition has
+/// no leader. The controller uses these reports to elect the replica with the longest log.
 public struct LogEndReport: Hashable, Sendable {
     public let logEnd: LogEnd
     /// Whether the replica has already waited `dmq.replica.comparison.timeout.ms` for the others to report.
@@ -12,16 +13,17 @@ public struct LogEndReport: Hashable, Sendable {
     }
 }
 
-/// Elects a leader among crashed replicas by comparing their log ends, so that a replica whose disk has lost
-/// synced records cannot make the others truncate. See
-/// docs/decisions/0021-crashed-replicas-compare-their-logs.md.
+/// Chooses a leader among replicas that have all crashed: the one with the longest log. A faulty disk can
+/// lose even synced records. If its replica became the leader, the other replicas would truncate those
+/// records too. See docs/decisions/0021-crashed-replicas-compare-their-logs.md.
 struct LogComparison {
     /// The crashed replicas, in the order of the partition's replica list.
     let replicas: [CrashedReplica]
 
     func includes(_ nodeID: Int32) -> Bool { replicas.contains { $0.nodeID == nodeID } }
 
-    /// An active replica whose log is the longest of all reported; nil until at least two have reported.
+    /// Returns the replica with the longest reported log. Nil if fewer than two replicas have reported their
+    /// log end, or if no replica with the longest log is active.
     func winner(_ isActive: (Int32) -> Bool) -> Int32? {
         let ends = replicas.compactMap(\.logEnd)
         return ends.count < 2 ? nil : first(endingAt: ends.max(), isActive)

@@ -1,8 +1,8 @@
 internal import KafkaProtocol
 
-/// The tokens left in a client's quota for creating and deleting partitions (KIP-599). A change is allowed
-/// while the balance is not negative, and may overdraw it. Otherwise a change larger than the bucket could
-/// never pass.
+/// What is left of a client's quota for creating and deleting partitions, as a token bucket (KIP-599). A
+/// change is allowed whenever the balance is not negative, even if it costs more tokens than are left.
+/// Without this rule, a change that costs more than a full bucket would never be allowed.
 public struct MutationAllowance: Hashable, Sendable {
     /// The balance, in partitions. While it is negative, all changes are refused.
     public private(set) var tokens: Double

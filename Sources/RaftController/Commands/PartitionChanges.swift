@@ -5,12 +5,14 @@ internal import RecordFormat
 
 /// Computes the partition change records that follow from a change of a broker or a setting.
 enum PartitionChanges {
-    /// Applies `change` to each partition for which `applies` is true, and returns the resulting records in a
-    /// deterministic order. Takes time linear in the number of partitions.
+    /// Returns the change records for all partitions that an event affects, in a deterministic order. Takes
+    /// time linear in the number of partitions.
     ///
     /// - Parameters:
     ///   - topics: the topics to scan; nil for all.
-    ///   - change: describes the event by setting properties of the partition's transition.
+    ///   - applies: selects the affected partitions.
+    ///   - change: applies the event to one partition, for example by removing a broker from its in-sync
+    ///     replicas.
     static func find(
         _ image: MetadataImage, _ policy: CommandPolicy, in topics: [TopicImage]? = nil,
         where applies: (PartitionImage) -> Bool, _ change: (inout PartitionTransition) -> Void
@@ -30,10 +32,10 @@ enum PartitionChanges {
         return records
     }
 
-    /// The records that remove a broker from its leaderships and from the in-sync replicas.
+    /// Returns the records that remove a broker from its leaderships and from the in-sync replicas.
     ///
     /// - Parameters:
-    ///   - keepsLeader: leaves partitions unchanged that no other broker can lead.
+    ///   - keepsLeader: if true, the broker keeps leading the partitions that no other broker can lead.
     ///   - isGone: selects the affected partitions; by default all.
     static func removing(
         _ brokerID: Int32, _ image: MetadataImage, _ policy: CommandPolicy, keepsLeader: Bool = false,
@@ -48,8 +50,9 @@ enum PartitionChanges {
         }
     }
 
-    /// The partition changes that new settings cause: a new `min.insync.replicas` clears the eligible
-    /// leaders, and `unclean.leader.election.enable` elects leaders for leaderless partitions.
+    /// Returns the partition changes that follow from changed settings. Changing `min.insync.replicas` clears
+    /// the eligible leader replicas. Enabling `unclean.leader.election.enable` elects leaders for leaderless
+    /// partitions.
     static func following(
         _ settings: [MetadataRecord], _ image: MetadataImage, _ policy: CommandPolicy
     ) -> [MetadataRecord] {
@@ -59,8 +62,8 @@ enum PartitionChanges {
         return find(image.applying(settings), policy, in: affected.sorted().compactMap { image.topics[$0] }) {
             $0.leader == PartitionImage.noLeader || !$0.eligibleLeaders.isEmpty
         } _: { transition in
-            // A leaderless partition keeps its eligible leaders: it commits nothing, and needs them to
-            // recover.
+            // A partition without a leader keeps its eligible leader replicas. It commits no new records, so
+            // they remain safe to elect, and it needs one of them to get a leader again.
             transition.forgetsEligibleLeaders =
                 transition.partition.leader != PartitionImage.noLeader
                 && withNewMinimum.contains(transition.topicID)

@@ -1,8 +1,8 @@
 internal import KafkaProtocol
 
-/// The maximum number of partitions on a node. Each keeps one segment file open and two indexes mapped.
-/// Requests for more are refused up front, because existing partitions would go offline once the process runs
-/// out of file descriptors or memory mappings.
+/// The maximum number of partitions on a node. Each partition needs one open file and two memory mappings. If
+/// the process ran out of either, existing partitions would go offline. So requests that would exceed the
+/// limit are refused.
 public struct PartitionLimit: Hashable, Sendable {
     /// The process's limit of open files.
     public let openFileLimit: Int

@@ -2,20 +2,20 @@ internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// Computes a partition's next state when brokers, replicas or settings change. Replicas, in-sync replicas
-/// (ISR), eligible leaders (ELR, KIP-966) and the leader depend on each other, so they are decided together.
+/// Computes a partition's next state when brokers, replicas or settings change. The replicas, the in-sync
+/// replicas (ISR), the eligible leader replicas (ELR, KIP-966) and the leader depend on each other, so they
+/// are decided together.
 ///
-/// | new ISR | new ELR | new leader |
-/// | --- | --- | --- |
-/// | `min.insync.replicas` or more | empty | the current one, else the first in the ISR; must be active |
-/// | fewer | replicas that left the ISR since it was large enough | as above |
-/// | empty | as above | the first active replica in the ELR that has not crashed; it becomes the ISR |
-/// | empty | as above, and all active ones have crashed | the one with the longest log (`LogComparison`) |
-/// | empty | empty | the last leader once it is active; it may lack records |
+/// The ELR is empty while the ISR has at least `min.insync.replicas` members. Below that size, replicas that
+/// leave the ISR enter the ELR. If the ELR feature is off, the last in-sync replica stays in the ISR instead,
+/// even when it is not active.
 ///
-/// If eligible leaders are not tracked, the last in-sync replica stays in the ISR even when it is not active.
-/// If no row yields a leader and `election` is `unclean`, any active replica is elected; it may lack records
-/// too.
+/// The leader must be active. The first of these rules that yields a replica decides:
+/// 1. The current leader, or else the first replica in the ISR.
+/// 2. If the ISR is empty: the first replica in the ELR that has not crashed. It becomes the ISR.
+/// 3. If all active replicas in the ELR have crashed: the one with the longest log (`LogComparison`).
+/// 4. If ISR and ELR are empty: the last leader. It may lack committed records.
+/// 5. If `election` is `unclean`: any replica. It may lack committed records too.
 struct PartitionTransition {
     enum Election {
         /// Keeps the current leader if it can still lead.
@@ -28,13 +28,13 @@ struct PartitionTransition {
 
     /// How much of its log a replica may have lost. The associated value is the replica's node ID.
     enum Loss: Equatable {
-        /// The last records of the log, after an unclean shutdown. Matters only if eligible leaders are
-        /// tracked.
+        /// The replica may have lost its newest records in an unclean shutdown. This affects elections only
+        /// if eligible leader replicas are enabled.
         case lastRecords(Int32)
-        /// Only records that were not synced. Matters only if records are acknowledged before they are
-        /// synced.
+        /// The replica may have lost records that it had not synced to disk. This is harmless if the topic
+        /// acknowledges records only after they are synced.
         case unsyncedRecords(Int32)
-        /// The whole log: the replica starts empty.
+        /// The replica has lost its whole log and starts empty.
         case log(Int32)
     }
 
@@ -65,8 +65,9 @@ struct PartitionTransition {
     /// Whether to clear the eligible leaders, because they may no longer have all committed records.
     var forgetsEligibleLeaders = false
 
-    /// Starts from the partition's current state. With no property set, `record` makes only changes that are
-    /// already due, such as electing a missing leader.
+    /// Creates a transition that starts from the partition's current state. The caller then sets properties
+    /// to describe an event, and calls `record`. Even without an event, `record` may find a change to make,
+    /// such as electing a leader for a leaderless partition.
     init(
         _ partition: PartitionImage, _ topicID: TopicID, _ number: Int32, _ rules: ReplicationRules.Topic,
         _ image: MetadataImage
@@ -97,7 +98,8 @@ struct PartitionTransition {
         var leader = PartitionImage.noLeader
         /// Whether the chosen leader may lack committed records.
         var isUnclean = false
-        /// Whether the current leader stays, for lack of another, although its broker is shutting down.
+        /// Whether the current leader stays although its broker is shutting down, because no other replica
+        /// can take over.
         var isKept = false
     }
 
@@ -139,8 +141,8 @@ struct PartitionTransition {
                 && (partition.inSyncReplicas.contains(replica) || eligible.contains(replica))
         }
         if rules.tracksEligibleLeaders { return CompleteReplicas(inSync: inSync, eligible: others) }
-        // Tracking is off, so the last in-sync replica stays in sync. Eligible leaders from the time when it
-        // was on are kept only if there is no such replica.
+        // Eligible leader replicas are disabled, so the in-sync replicas must not become empty: keep the last
+        // ones. If there are none, keep any eligible leaders from before the feature was disabled.
         let last = others.filter(partition.inSyncReplicas.contains)
         return CompleteReplicas(inSync: last, eligible: last.isEmpty ? others : [])
     }
@@ -208,8 +210,8 @@ struct PartitionTransition {
         if partition.leader != PartitionImage.noLeader {
             last = partition.leader
         } else if partition.lastKnownLeaders.isEmpty {
-            // The partition lost its leader before eligible leaders were tracked: use the last in-sync
-            // replica.
+            // No last leader is stored if the partition lost its leader while eligible leader replicas were
+            // disabled. The one replica that is left in sync was then the leader.
             last = partition.inSyncReplicas.count == 1 ? partition.inSyncReplicas[0] : nil
         } else {
             last = partition.lastKnownLeaders.count == 1 ? partition.lastKnownLeaders[0] : nil
@@ -230,20 +232,23 @@ struct PartitionTransition {
             record.eligibleLeaderReplicas = complete.eligible
         }
         let hasLeader = choice.leader != PartitionImage.noLeader
-        // Discard the reported log ends once there is a leader, because the logs change from then on.
+        // Once there is a leader, forget the log ends that crashed replicas have reported: their logs will
+        // change.
         let crashed = crashedReplicas(complete).map { hasLeader ? CrashedReplica(nodeID: $0.nodeID) : $0 }
         if crashed != partition.crashedReplicas {
             record.unknownTaggedFields = [CrashedReplicasField.make(crashed)]
         }
         let last = lastKnownLeaders(choice)
         if last != partition.lastKnownLeaders { record.lastKnownEligibleLeaderReplicas = last }
-        // Setting the leader bumps the leader epoch, which fences the fetches of a removed replica. Shrinking
-        // the ISR needs no bump: the partition epoch fences a leader that missed the change (KAFKA-15021).
+        // A record that names a leader increases the leader epoch, even if the leader is the same. Do that
+        // when a replica is removed, so that its fetches are refused. It is not needed when only the ISR
+        // shrinks: a leader that missed that change is refused for its old partition epoch (KAFKA-15021).
         let isFewer = !partition.replicas.allSatisfy(next.replicas.contains)
         if choice.leader != partition.leader || hasLeader && (isFewer || choice.isUnclean || startsEpoch) {
             record.leader = choice.leader
         }
-        // After an unclean election the leader is in recovery, unless it is the only replica.
+        // After an unclean election the leader's state is RECOVERING (KIP-704), unless it is the only
+        // replica.
         let state = choice.isUnclean && next.replicas.count > 1 ? .recovering : recoveryState
         if state != partition.leaderRecoveryState { record.leaderRecoveryState = state.rawValue }
         return record == unchanged ? nil : record
@@ -257,13 +262,14 @@ struct PartitionTransition {
         if next.removing != partition.removingReplicas { record.removingReplicas = next.removing }
         guard image.metadataVersion.hasDirectories else { return }
         let directories = next.replicas.map { directory(of: $0, choice) }
-        // Kafka keeps the old directory list unless the record has one, even if replicas are removed or
-        // reordered.
+        // Write the directories whenever their list changes, even if replicas are only removed or reordered.
+        // If the record had no list, Kafka would keep the old one, which no longer matches the replicas.
         if directories != partition.directories { record.directories = directories }
     }
 
     private func directory(of replica: Int32, _ choice: Choice) -> DirectoryID {
-        // Mark an emptied replica as lost, so that it is not elected. With a leader it is a normal follower.
+        // If a replica has lost its whole log and there is no leader, mark its directory as lost, so that the
+        // replica is not elected. If there is a leader, the replica simply copies the log again.
         if loss == .log(replica), hasLost(replica), choice.leader == PartitionImage.noLeader { return .lost }
         if let newDirectory, newDirectory.replica == replica { return newDirectory.directory }
         return partition.directory(of: replica) ?? image.brokers[replica]?.defaultDirectory ?? .unassigned

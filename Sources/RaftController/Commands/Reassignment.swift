@@ -22,7 +22,8 @@ struct Reassignment: Equatable {
         let before = Self.replicasBefore(partition)
         adding = target.filter { !before.contains($0) }
         removing = before.filter { !target.contains($0) }
-        // Keep the replicas of the replaced target if too few others have all committed records.
+        // An earlier reassignment may have added replicas that the new target does not include. Drop them at
+        // once, unless that would leave too few replicas with all committed records.
         let complete = partition.inSyncReplicas + partition.eligibleLeaders
         let abandoned = complete.filter { !target.contains($0) && !before.contains($0) }
         let needed = PartitionImage.minimumInSyncReplicas(minimumInSync, replicas: before.count, adding: 0)

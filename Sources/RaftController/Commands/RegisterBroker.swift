@@ -45,14 +45,15 @@ public struct RegisterBroker: ControllerCommand {
     public var isAlive: Bool
     /// Whether the broker's last process shut down cleanly, so that it has lost no records.
     public var wasShutDownCleanly: Bool
-    /// The broker epoch of the clean shutdown, as stored in the log directories (KIP-966); nil if not
-    /// reported. An outdated epoch shows that the directories are an old copy or have missed a run of the
-    /// broker.
+    /// The epoch that the broker had when it last shut down cleanly, read from its log directories (KIP-966);
+    /// nil if not reported. If the broker has been active with a later epoch, these directories are outdated,
+    /// for example restored from a backup.
     public var previousEpoch: Int64?
-    /// After an unclean shutdown, the broker epoch of that run, if the log directories still have all records
-    /// that it synced; nil if unknown.
+    /// The epoch that the broker had when it crashed. By sending it, the broker states that its log
+    /// directories still have every record that it had synced. Nil if it cannot state that.
     public var syncedEpoch: Int64?
-    /// The latest epoch of this broker that the registering process knows, or -1. Older releases send nil.
+    /// The latest epoch of this broker in the metadata that the registering process has seen; -1 if it has
+    /// seen none. The controller uses it to detect delayed requests. Nil in requests of older dmq releases.
     public var knownEpoch: Int64?
 
     public init(
@@ -81,15 +82,17 @@ public struct RegisterBroker: ControllerCommand {
         if let known {
             // The same process retries because the response was lost: return its existing epoch.
             if known.incarnationID == incarnationID { return Decision(Registration(epoch: known.epoch)) }
-            // Log directories are locked, so a shared directory proves that the old process has ended.
+            // A running broker locks its log directories. So if the new process has a directory of the
+            // registered one, the registered process must have ended.
             let isSameNode = isAlive || !Set(known.directories).isDisjoint(with: directories)
             if !known.isFenced, !known.isInControlledShutdown, !isSameNode {
                 throw CommandRefusal(
                     .duplicateBrokerRegistration,
                     "another broker \(brokerID) is active; give each broker a node.id of its own")
             }
-            // Refuse a delayed request of an ended process: it would fence its successor and report an
-            // outdated state of the logs. A live process retries once its metadata have caught up.
+            // The sender does not know the broker's latest registration, so this may be a delayed request
+            // from a process that has since ended. Accepting it would fence the process that runs now, and
+            // use outdated facts about its logs. A sender that is alive retries with newer metadata.
             if let knownEpoch, knownEpoch < known.epoch {
                 throw CommandRefusal(
                     .staleBrokerEpoch,
@@ -120,7 +123,8 @@ public struct RegisterBroker: ControllerCommand {
     private func checkFeatures(_ image: MetadataImage) throws(CommandRefusal) {
         for feature in ClusterFeature.allCases {
             let level = image.level(of: feature)
-            // A release that does not know eligible leader replicas would commit records too early (KIP-966).
+            // If eligible leader replicas (KIP-966) are enabled, the broker must list that feature. A broker
+            // without it would commit records while too few replicas are in sync.
             let isNeeded = feature == .eligibleLeaderReplicasVersion && level > 0
             guard let supported = features[feature.rawValue] ?? (isNeeded ? 0...0 : nil),
                 !supported.contains(level)
@@ -138,9 +142,10 @@ public struct RegisterBroker: ControllerCommand {
         }
     }
 
-    /// The features to store in the registration. A broker that was upgraded from a release without
-    /// replication stays registered as such while it may still be downgraded
-    /// (`MetadataImage.copiesPartitions`).
+    /// Returns the supported features to store in the broker's registration. dmq's first release had no
+    /// replication, and is recognized by its lack of the feature for eligible leader replicas. For a broker
+    /// that was upgraded from that release, the feature is left out while a downgrade is still possible. This
+    /// keeps replication off (`MetadataImage.copiesPartitions`).
     private func recordedFeatures(
         _ known: BrokerImage?, _ image: MetadataImage
     ) -> [String: ClosedRange<Int16>] {
@@ -150,32 +155,35 @@ public struct RegisterBroker: ControllerCommand {
         return features.filter { $0.key != ClusterFeature.eligibleLeaderReplicasVersion.rawValue }
     }
 
-    /// The partition changes for a restarted broker. It loses its leaderships and leaves the in-sync replicas
-    /// until it has caught up. If it may have lost records, it is no eligible leader either (KIP-966). Kafka
-    /// assumes that after every unclean shutdown; here a replica stays eligible if it acknowledged only
-    /// synced records.
+    /// Returns the partition changes for a broker that has restarted. The broker loses its leaderships, and
+    /// leaves the in-sync replicas until it has caught up. If it may have lost committed records, it also
+    /// leaves the eligible leader replicas (KIP-966). Kafka assumes such a loss after every unclean shutdown.
+    /// dmq does not if the broker acknowledged only records that it had synced.
     ///
-    /// A broker in the controller's process is active at once and keeps its leaderships. It keeps the leader
-    /// epoch after a clean shutdown. Otherwise it gets a new one, so that records at reused offsets can be
-    /// told apart from the lost ones.
+    /// A broker that runs in the controller's process is active at once and keeps its leaderships. After an
+    /// unclean shutdown its partitions get a new leader epoch. New records may reuse the offsets of lost
+    /// ones, and the epoch tells them apart.
     private func partitionChanges(
         _ known: BrokerImage?, _ image: MetadataImage, _ context: DecisionContext
     ) -> [MetadataRecord] {
         let id = brokerID
-        // An older epoch may count too: a process can end before it learns the epoch of its registration.
+        // Whether log directories from broker epoch `epoch` are up to date. Later epochs in which the broker
+        // stayed fenced do not matter: a process can register and then end before it learns its epoch.
         func isLastRun(_ epoch: Int64?) -> Bool {
             guard let known, let epoch else { return false }
             return known.hasAcknowledgedNothing(after: epoch)
         }
         let isClean = wasShutDownCleanly && isLastRun(previousEpoch ?? known?.epoch)
         let hasSynced = isLastRun(syncedEpoch)
-        // If all of the broker's directories were replaced, replicas with an unknown directory are lost too.
+        // Whether all of the broker's earlier log directories are gone. If so, a replica has lost its log
+        // even if the metadata do not say in which directory it was.
         let isEmpty = known.map { !$0.directories.isEmpty && $0.directories.allSatisfy(isMissing) } ?? false
         return PartitionChanges.find(image, context.policy) {
             $0.replicas.contains(id)
         } _: { transition in
             let directory = transition.partition.directory(of: id) ?? .unassigned
-            // A replica whose directory is missing can lead again once the broker reports it in another one.
+            // A replica cannot lead while its log directory is missing. It can again after the broker has
+            // reported another directory for it.
             let isHere = isAlive && !isMissing(directory)
             if isHere { transition.arriving = id } else { transition.departing = id }
             if !isHere || !isClean { transition.inSyncReplicas.removeAll { $0 == id } }

@@ -5,14 +5,15 @@ internal import RecordFormat
 /// Plans the reassignments that raise topics to their intended replication factor. For example, a topic that
 /// was created on a single node has one replica, and gets more when other nodes join.
 public enum ReplicaGrowth {
-    /// Returns the targets for `AlterPartitionReassignments`; empty if no partition can grow. Existing
-    /// replicas stay, including those still being added. Partitions that are removing replicas are skipped.
+    /// Returns the reassignments that add the missing replicas; empty if no partition can get more. Existing
+    /// replicas stay, including those that are still being added. A partition is skipped while a reassignment
+    /// is removing replicas from it.
     ///
     /// - Parameters:
-    ///   - maximumCount: the maximum number of targets, because all are copied concurrently. The next call
-    ///     finds the rest.
+    ///   - maximumCount: the maximum number of partitions to reassign, because all of them are copied at the
+    ///     same time. The next call finds the rest.
     ///   - wanted: returns a topic's intended replication factor, or nil to skip the topic. The factor is
-    ///     capped by the number of active brokers that take replicas.
+    ///     capped by the number of active brokers that accept new replicas.
     public static func targets(
         _ image: MetadataImage, maximumCount: Int, _ generator: inout SeededGenerator,
         wanted: (TopicImage) -> Int?

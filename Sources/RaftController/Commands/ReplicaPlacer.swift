@@ -1,8 +1,9 @@
 public import Base
 public import ClusterMetadata
 
-/// Places the replicas of new partitions: leaders and replicas evenly over the brokers, the replicas of one
-/// partition over as many racks as possible, and fenced brokers last. A pure function of its inputs.
+/// Chooses the brokers for the replicas of new partitions. It spreads leaders and replicas evenly over the
+/// brokers, and the replicas of one partition over as many racks as possible. Fenced brokers are chosen last.
+/// The same inputs always give the same result.
 public struct ReplicaPlacer {
     /// A candidate broker, with its current numbers of leaders and replicas.
     private struct Place {
@@ -17,8 +18,9 @@ public struct ReplicaPlacer {
         var topicReplicas = 0
         var allLeaders: Int
         var allReplicas: Int
-        /// For the topic's partitions that this broker leads: how many each other broker follows, and for how
-        /// many it is the second replica, which takes over if this broker fails.
+        /// Two counts for each other broker, over the current topic's partitions that this broker leads.
+        /// `topicFollowers` counts those in which the other broker is a follower. `topicSuccessors` counts
+        /// those in which it is the second replica, and so takes over if this broker fails.
         var topicFollowers: [Int32: Int] = [:]
         var topicSuccessors: [Int32: Int] = [:]
     }

@@ -32,7 +32,8 @@ struct ReplicationRules {
         let stored = configurations[.allBrokers]
         var isSynced = stored[Self.durabilitySetting].map(Self.isSynced) ?? policy.acknowledgesOnlySynced
         var minimum = stored[Self.minimumSetting].flatMap { Int($0) } ?? policy.minimumInSyncReplicas
-        // Use the lowest minimum of any broker: a leader with a lower value commits with fewer replicas.
+        // Brokers can override these settings. Assume the weakest value of any broker, because that broker
+        // may be the leader and would then commit records under its own settings.
         for broker in image.brokers.sorted {
             let own = configurations[.broker(broker.id)]
             if let value = own[Self.minimumSetting].flatMap({ Int($0) }) { minimum = min(minimum, value) }

@@ -42,7 +42,8 @@ public struct UpdateFeatures: ControllerCommand {
         try context.checkCount(changes.count)
         var records: [MetadataRecord] = []
         var named: Set<String> = []
-        // Check against the new metadata.version: a request may raise it along with a feature that needs it.
+        // Validate features against the metadata.version that applies after this request. One request may
+        // both raise that version and enable a feature that requires it.
         let version =
             changes.first { $0.feature == MetadataVersion.featureName }.map { MetadataVersion($0.level) }
             ?? image.metadataVersion
@@ -119,8 +120,9 @@ public struct UpdateFeatures: ControllerCommand {
         return true
     }
 
-    /// Validates a change of kraft.version, and returns whether it must be raised. Raft stores this level in
-    /// control records and raises it automatically, except in a cluster that was adopted from Kafka.
+    /// Validates a request to change kraft.version, and returns whether the level must be raised. Only a
+    /// cluster that was taken over from Apache Kafka can raise it by request. Other clusters raise it
+    /// automatically.
     private func checkKRaftVersion(
         _ level: Int16, _ image: MetadataImage, _ context: DecisionContext
     ) throws(CommandRefusal) -> Bool {

@@ -12,8 +12,8 @@ enum CoordinationLimits {
     /// bytes.
     static let valueByteCount = 16 << 10
     static let nameByteCount = 255
-    /// The allowed session time-outs. A controller failover takes about a second, and would end shorter
-    /// sessions. Longer ones would keep the leases and keys of a dead client for hours.
+    /// The range of allowed session time-outs. A shorter time-out could expire during a controller failover,
+    /// which takes about a second. A longer one would keep the leases and keys of a dead client for hours.
     static let timeoutMilliseconds: ClosedRange<Int64> = 1_000...3_600_000
 
     /// Refuses names that are empty, too long, or not printable ASCII without spaces. Names appear in URL

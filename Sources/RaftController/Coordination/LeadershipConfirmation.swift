@@ -1,9 +1,10 @@
 internal import ClusterMetadata
 internal import KafkaProtocol
 
-/// The commands that wait for proof that this node is still the quorum's leader. A partitioned leader cannot
-/// know that it was replaced, so it appends a no-op record: only the real leader can commit it. All commands
-/// that arrive while one such record is in flight share the next one.
+/// The commands that wait for proof that this node is still the quorum's leader. A leader that is cut off
+/// from the network may have been replaced without knowing it. To find out, it appends a no-op record, which
+/// only the current leader can commit. Commands that arrive while that record is uncommitted all wait for one
+/// further no-op record.
 struct LeadershipConfirmation {
     fileprivate(set) var waiting: [(CommandRefusal?) -> Void] = []
     fileprivate(set) var isUnderWay = false

@@ -4,21 +4,23 @@ internal import RecordFormat
 
 /// Expires client sessions that miss their heartbeats, while this node is the active controller.
 ///
-/// The log records only the beginning and end of a session; heartbeat times are kept in memory here. So a new
-/// controller gives each session a full time-out, as does a controller that was paused and could not receive
-/// heartbeats. A session may therefore last longer than its time-out, but never shorter.
+/// Heartbeats are not written to the log; only this object knows their times. So a new active controller
+/// restarts the time-out of every session. A controller whose process was paused does the same, because it
+/// could not receive heartbeats. A session may therefore expire late, but never early.
 final class SessionKeeper: MetadataObserver {
     private unowned let controller: Controller
     private let timeSource: any TimeSource
     /// When each session expires without another heartbeat, in milliseconds of the monotonic clock.
     private var ends: [SessionID: Int64] = [:]
-    /// One entry for each session, at the earliest time that it can expire. Heartbeats update only `ends`.
+    /// When to check each session for expiry. A heartbeat does not update this queue. Instead, a check that
+    /// finds the session still alive schedules the next check.
     private var deadlines = DeadlineQueue<SessionID>()
     /// The epoch in which this node tracks the sessions; nil while it is not the active controller.
     private var epoch: LeaderEpoch?
     private var lastTick: Int64 = 0
 
-    /// A longer gap between calls of `tick`, which runs about once a second, means that the node was paused.
+    /// If more than this time passes between two calls of `tick`, the process is assumed to have been paused.
+    /// Normally `tick` runs about once a second.
     private static let standstillMilliseconds: Int64 = 3_000
     /// The delay before a failed `EndSession` command is retried.
     private static let retryMilliseconds: Int64 = 1_000

@@ -45,7 +45,8 @@ extension Controller {
         }
         ownEntry.due = now + OwnVoterEntry.pause
         if isActive { return propose(.update(voter)) { _ in } }
-        // Without a leader, tell all voters: they need the new address to ask this node for its vote.
+        // Send the update to the leader. If there is none, send it to all voters, because they need this
+        // node's new address to request its vote.
         let others = leaderID.map { [$0] } ?? quorum.voters.voters.map(\.key.id)
         logger.log(
             leaderID == nil ? .debug : .info, "tells the metadata quorum where it listens",

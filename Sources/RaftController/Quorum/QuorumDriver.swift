@@ -9,12 +9,12 @@ internal import SystemIO
 protocol QuorumDriverDelegate: AnyObject {
     /// Called when all records below `offset` are committed.
     func quorumCommitted(upTo offset: Offset)
-    /// Called when this node's role, epoch or leader changes. The fate of records that it proposed as an
-    /// earlier leader is not reported. `leaderID` is nil while no leader is known.
+    /// Called when this node's role, epoch or leader changes; `leaderID` is nil while no leader is known. A
+    /// deposed leader is not told whether the records that it proposed were committed.
     func quorumRoleChanged(isLeader: Bool, epoch: LeaderEpoch, leaderID: Int32?)
     /// Called when a snapshot from the leader replaces the log. The whole snapshot is committed.
     func quorumInstalled(_ snapshot: LoadedMetadata)
-    /// Called when uncommitted records may be lost because the disk is full. A later `resume` may succeed.
+    /// Called when a full disk may have lost uncommitted records. The node leaves the quorum until `resume`.
     func quorumLost(because reason: String)
     /// Called when this node leaves the quorum for good, after a disk failure or a violation of Raft's rules.
     func quorumFailed(because reason: String)
@@ -25,8 +25,9 @@ protocol QuorumMessenger: AnyObject {
     func send(_ message: RaftMessage)
 }
 
-/// Connects the state machine `RaftNode` to the metadata log and the network: executes its effects in order,
-/// and reports their completion back to it. Owned by the controller's lane.
+/// Connects the Raft state machine, `RaftNode`, to the disk and the network. The driver performs the writes
+/// and sends that `RaftNode` requests, in order, and reports when they are done. Runs on the controller's
+/// thread.
 final class QuorumDriver: PartitionLogObserver {
     /// The identity and configuration of this node as a quorum member.
     struct Member {
@@ -40,9 +41,10 @@ final class QuorumDriver: PartitionLogObserver {
     private let member: Member
     weak var delegate: (any QuorumDriverDelegate)?
     weak var messenger: (any QuorumMessenger)?
-    /// The Raft state machine. Nil before `start`, and after lost appends until `resume`.
+    /// The Raft state machine. Nil before `start`, and from a failed log write until `resume` succeeds.
     private var node: RaftNode? { didSet { isDeadlineKnown = false } }
-    /// A cache of the Raft node's next deadline, which is read after every turn but changes far less often.
+    /// A cache of `node.nextDeadline`, which the event loop reads in every iteration but which rarely
+    /// changes.
     private var deadline: Duration?
     private var isDeadlineKnown = false
     /// The last known voters, for use while `node` is nil.
@@ -55,20 +57,21 @@ final class QuorumDriver: PartitionLogObserver {
     private var highWatermark = Offset.zero
     private var reportedOffset = Offset.zero
     private var isRunning = false
-    /// The generation of `node`. Effects of an earlier generation are dropped.
+    /// Incremented when `node` is replaced or discarded, so that the old node's pending actions are dropped.
     private var life = 0
-    /// Whether this node is leader according to the effects executed so far, which lag behind `node`.
+    /// Whether log appends are made as the leader. This follows the role of `node` with a delay, because the
+    /// driver first executes the actions that `node` requested before its role changed.
     private var appendsAsLeader = false
     /// The last epoch whose leader was logged at info level.
     private var loggedEpoch: LeaderEpoch?
     private var failure: String?
     private let timeSource: any TimeSource
     private let logger: Logger
-    /// After lost appends, when `tick` next tries to `resume`. A node that is still starting has no other
-    /// trigger for that, and needs the log to finish its start.
+    /// When `tick` next tries to rejoin the quorum after a failed log write. Without this timer, a node whose
+    /// disk filled up during start-up would never retry, and so never finish starting.
     private var resumeTime: Duration?
     private static let resumeInterval: Duration = .seconds(1)
-    /// Whether Raft raises kraft.version to 1 automatically. Never for a cluster adopted from Kafka.
+    /// Whether Raft raises kraft.version to 1 automatically. False if the cluster was taken over from Kafka.
     var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
 
     init(
@@ -94,7 +97,7 @@ final class QuorumDriver: PartitionLogObserver {
     /// Whether this leader has committed a record of its own epoch, and with it all earlier records.
     var hasCommittedItsEpoch: Bool { node?.hasCommittedItsEpoch ?? false }
 
-    /// Whether this node handles Raft messages: false before `start`, and after lost appends until `resume`.
+    /// Whether this node handles Raft messages. False before `start`, and from a failed write until `resume`.
     var takesPart: Bool { node != nil }
 
     /// Whether this node is the only voter.
@@ -130,7 +133,7 @@ final class QuorumDriver: PartitionLogObserver {
         let stored: QuorumState?
         do { stored = try log.quorumState.read() } catch { throw .stateFile(error) }
         let view = try log.view(loaded, configured: member.configuredVoters)
-        // Version 0 of `quorum-state` lists the voters. Refuse a file from another quorum than the log's.
+        // If `quorum-state` lists voters (only its version 0 does), they must match the voters of the log.
         let voters = view.voters.quorum
         if let named = stored?.voters, !named.isEmpty, Set(named) != Set(voters.voters.map(\.key.id)) {
             throw .otherVoters(path: log.log.path, found: named, expected: voters.voters.map(\.key.id))
@@ -150,14 +153,14 @@ final class QuorumDriver: PartitionLogObserver {
         tick()
     }
 
-    /// Rejoins the quorum after lost appends, if the disk has space again.
+    /// Rejoins the quorum after a log write has failed on a full disk, if the disk has space again.
     /// - Returns: whether this node now takes part in the quorum.
     @discardableResult
     func resume() -> Bool {
         if node != nil { return true }
         if failure != nil || log.log.directory.isFull { return false }
         do throws(MetadataLogError) {
-            // The log was truncated and may be unsynced, but a new `RaftNode` assumes that it is durable.
+            // Sync first: the failed write truncated the log, and a new `RaftNode` assumes a durable log.
             do { try log.log.syncNow() } catch { throw .log(error) }
             try takePart(try log.load())
         } catch {
@@ -265,8 +268,8 @@ final class QuorumDriver: PartitionLogObserver {
     /// The current voters, including a change that is not committed yet.
     var voters: Quorum { node?.log.voters.quorum ?? lastVoters }
 
-    /// This node's entry in the newest voter set that contains it, among the committed set and later ones. So
-    /// a voter whose removal is uncommitted still has an entry. Nil if it is in none of them.
+    /// This node's most recent entry in the voter set; nil if it is no voter. A voter that is being removed
+    /// keeps its entry until the removal is committed.
     var ownEntry: Voter? {
         guard let node else { return nil }
         return node.log.quorums(notBelow: node.highWatermark).reversed().lazy
@@ -365,8 +368,8 @@ final class QuorumDriver: PartitionLogObserver {
 
     private func became(_ role: RaftRole, _ epoch: LeaderEpoch, _ leaderID: Int32?) {
         appendsAsLeader = role == .leader
-        // Log each epoch once at info level: a follower returns to its dead leader after each failed
-        // pre-vote.
+        // Log at info level only once per epoch. While the leader is dead, a follower changes its role again
+        // and again, with every failed pre-vote.
         let isNews = (role == .leader || role == .follower) && epoch != loggedEpoch
         if isNews { loggedEpoch = epoch }
         let level: LogLevel = isNews ? .info : .debug
@@ -404,7 +407,7 @@ final class QuorumDriver: PartitionLogObserver {
         }
     }
 
-    /// Runs `body`, which changes the log, and completes `ticket` once the log is synced up to its new end.
+    /// Runs `body`, which changes the log. Once the change is synced, `ticket` is reported to Raft as done.
     private func change(_ ticket: LogTicket, _ body: () throws(LogError) -> Void) {
         do { try body() } catch { return lost(because: error) }
         unsynced.append((ticket, endOffset))
@@ -418,7 +421,7 @@ final class QuorumDriver: PartitionLogObserver {
             switch message.body {
             case .fetchAnswer(var answer):
                 guard case .read(let from, let below) = answer.records else { break }
-                // Appended records become readable with the next flush. Hold the response until then.
+                // The records cannot be read until they are written to the file. Delay the response.
                 if log.log.writtenEndOffset < Offset(raft: below) { return unread.append(message) }
                 answer.records = .batches(try log.batches(from: from, below: below))
                 message.body = .fetchAnswer(answer)
@@ -474,8 +477,9 @@ final class QuorumDriver: PartitionLogObserver {
 
     // MARK: Failures
 
-    /// Handles a failed log write, after which the `RaftNode` no longer matches the log. Discards the node;
-    /// `resume` builds a new one once the disk has space. A failed log directory is final.
+    /// Handles a failed log write. The `RaftNode` no longer matches the log, so it is discarded, and `resume`
+    /// builds a new one once the disk has space. If the disk itself has failed, the node leaves the quorum
+    /// for good.
     private func lost(because error: LogError) {
         if log.log.directory.failure != nil { return fail(because: "\(error)") }
         logger.log(.error, "records of the metadata log lost", [LogField("reason", error)])

@@ -18,7 +18,8 @@ extension MetadataLog {
         if let named = loaded.voters { voters[0].quorum = Quorum(named) }
         let (found, lastChange) = try votersInLog()
         voters += found.map { VotersAt(offset: RaftOffset($0.offset), quorum: Quorum($0.voters)) }
-        // Voters that come only from the configuration must match those in the log's last leader change.
+        // If neither the log nor the snapshot stores a voter set, the configured voters are used. Check that
+        // they match the voters listed in the log's last LeaderChange record.
         if let lastChange, found.isEmpty, loaded.voters == nil {
             let known = lastChange.voters.map(\.id)
             if Set(known) != Set(configured.voters.map(\.key.id)) {
@@ -34,9 +35,10 @@ extension MetadataLog {
             if let id = try snapshots.list().first(where: { $0.endOffset == start }) {
                 beforeStart.epoch = RaftEpoch(id.epoch)
             } else if start > .zero, let first = log.leaderEpoch(at: start) {
-                // A crash has reset the log start offset to a segment boundary at which no snapshot ends, so
-                // the epoch before it is unknown. Use the first known epoch instead: a follower with a
-                // shorter log needs a snapshot, and must not be told that the logs diverge at the log start.
+                // After a crash the log can start at an offset at which no snapshot ends. The epoch of the
+                // record before that offset is then unknown, so use the epoch of the first record. With epoch
+                // 0, a follower that is behind the log start would be told that its log diverges, when it
+                // really needs a snapshot.
                 beforeStart.epoch = RaftEpoch(first)
             }
         } catch {
@@ -74,8 +76,8 @@ extension MetadataLog {
     /// The maximum bytes of records or snapshot data in one Raft response.
     static let messageByteCount = 1 << 20
 
-    /// Reads the batches from `from` up to `below` that fit into one response. The first may exceed the
-    /// limit.
+    /// Reads batches from offset `from` up to `below` for one fetch response, at most `messageByteCount`
+    /// bytes. The first batch is returned even if it is larger.
     func batches(from: RaftOffset, below: RaftOffset) throws(MetadataLogError) -> [RaftBatch] {
         try Self.mapping(log.path) {
             var found: [RaftBatch] = []

@@ -1,7 +1,8 @@
 internal import KafkaProtocol
 internal import RaftConsensus
 
-/// Why an append to the metadata log failed. The log is unchanged, except perhaps after `unavailable`.
+/// Why an append to the metadata log failed. After `unavailable` the records may or may not be in the log.
+/// After the other errors the log is unchanged.
 enum QuorumRefusal: Error, CustomStringConvertible {
     case raft(RaftRefusal)
     case tooLarge(byteCount: Int, limit: Int)

@@ -96,7 +96,8 @@ extension RaftBatch {
     ///
     /// - Parameter quorum: the current voters.
     func controlRecords(_ quorum: Quorum) -> [ControlRecord]? {
-        // Omit directory IDs: they need version 1 of LeaderChange, and Kafka always parses it as version 0.
+        // Omit the voters' directory IDs. Only version 1 of the LeaderChange record can hold them, but Apache
+        // Kafka always parses this record as version 0.
         func member(_ voter: Voter) -> QuorumVoter { QuorumVoter(id: voter.key.id) }
         let voters = (self.voters?.records).map { ControlRecord.kraftVoters($0) }
         switch payload {

@@ -5,13 +5,11 @@ internal import RecordFormat
 
 /// A requested change of the voters, from its submission until it succeeds, fails or times out (KIP-853).
 ///
-/// | state | meaning | ends when |
-/// | --- | --- | --- |
-/// | calling | the new voter is asked for its supported versions | it responds |
-/// | proposing | retries while another change is pending or the new voter lags | Raft appends the change |
-/// | committing | the change is in effect, but not committed | a majority of the new voters has it |
-///
-/// Changes that add no voter begin with `proposing`. The voters are unchanged until the change is appended.
+/// The request passes through these states:
+/// 1. `calling`: asks the new voter which versions it supports. Skipped if no voter is added.
+/// 2. `proposing`: tries to append the change to the log. Retries while another change is pending or the new
+///    voter has not caught up.
+/// 3. `committing`: the change is appended and in effect. Waits until a majority of the new voters has it.
 final class VoterRequest {
     private enum State { case calling, proposing, committing }
 

@@ -39,8 +39,8 @@ public final class QuorumEndpoint: QuorumMessenger {
     private var arrivals = Backlog<(number: RequestNumber, deadlineNanoseconds: UInt64)>()
     private var lastNumber: UInt64 = 0
     private var knownLeader: LeaderAddress?
-    /// New addresses that voters sent to this node while no leader could record them. An entry is valid only
-    /// while the log still has the old endpoints, `from`.
+    /// The new addresses that voters have announced while there was no leader to write them to the log, by
+    /// node ID. The new address `to` is used only while the log still lists the old addresses, `from`.
     private var movedVoters: [Int32: (from: [VoterEndpoint], to: VoterEndpoint)] = [:]
 
     private struct Waiting {
@@ -48,8 +48,9 @@ public final class QuorumEndpoint: QuorumMessenger {
         let respond: (QuorumResponse) -> Void
     }
 
-    /// The time-out for requests that Raft never answers, because the `RaftNode` was discarded or the replica
-    /// sent a newer request. It is longer than a leader holds a fetch, or a write of `quorum-state` takes.
+    /// How long a request of another node may wait for Raft's response. Raft never responds if its state
+    /// machine was discarded, or if the sender has sent a newer request. The time-out is longer than any
+    /// normal delay, such as a fetch that waits for records or a write of `quorum-state`.
     static let patienceNanoseconds: UInt64 = 3_000_000_000
     /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
@@ -127,7 +128,8 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     // MARK: Where the leader listens
 
-    /// The address of node `id` if it is this node or has been reported as the current leader; else nil.
+    /// The address of the leader `id`, as learned from Raft messages, or this node's own address if `id` is
+    /// this node. Nil if no address is known for the current epoch.
     func address(ofLeader id: Int32) -> VoterEndpoint? {
         if id == wire.nodeID { return wire.endpoints.first }
         guard let knownLeader, knownLeader.id == id, knownLeader.epoch >= driver.epoch else { return nil }

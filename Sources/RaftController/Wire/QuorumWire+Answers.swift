@@ -110,7 +110,8 @@ extension QuorumWire {
 
     /// Converts the Kafka response to `request` into a Raft message.
     ///
-    /// - Throws: if the response is malformed or has an error that Raft does not know. Treat it as lost then.
+    /// - Throws: if the response is malformed or has an error code that Raft does not know. The caller should
+    ///   then act as if no response had arrived.
     func message(
         _ response: QuorumResponse, to request: RaftMessage
     ) throws(QuorumWireError) -> RaftMessage {

@@ -1,20 +1,21 @@
-// Raft's messages in Kafka's protocol (KIP-595, 630, 853, 996), always for partition 0 of __cluster_metadata:
+// How the fields of Raft's messages map to Kafka's protocol (KIP-595, 630, 853, 996). Every message is about
+// partition 0 of __cluster_metadata. A dash means that Raft's field is not mapped there.
 //
-//   Raft                       Kafka, in the request                      in the response's partition
-//   sender                     replicaId or leaderId                      the connection
-//   receiver                   voterId                                    the connection
-//   request number             the correlation ID                         the same
-//   epoch                      replicaEpoch, leaderEpoch,                 leaderEpoch, currentLeader
-//                              currentLeaderEpoch
-//   replica's directory        replicaDirectoryId, voterDirectoryId;
-//                              zero: not known
-//   log end                    lastOffset and lastOffsetEpoch;
-//                              fetchOffset and lastFetchedEpoch
-//   leader                                                                leaderId; -1: not known
-//   error                                                                 errorCode
+//   Raft's field         field in Kafka's request                    field in Kafka's response
+//   sender               replicaId or leaderId                       - (known from the connection)
+//   receiver             voterId                                     - (known from the connection)
+//   request number       the correlation ID                          the correlation ID
+//   epoch                replicaEpoch, leaderEpoch or                leaderEpoch or currentLeader
+//                        currentLeaderEpoch
+//   directory ID         replicaDirectoryId or voterDirectoryId      -
+//                        (zero if unknown)
+//   log end              lastOffset and lastOffsetEpoch, or          -
+//                        fetchOffset and lastFetchedEpoch
+//   leader               -                                           leaderId (-1 if unknown)
+//   error                -                                           errorCode
 //
-// A request of another cluster is refused as a whole (INCONSISTENT_CLUSTER_ID), one for another voter with
-// INVALID_VOTER_KEY, one about another partition with UNKNOWN_TOPIC_OR_PARTITION.
+// A request is refused with INCONSISTENT_CLUSTER_ID if it comes from another cluster, with INVALID_VOTER_KEY
+// if it is addressed to another voter, and with UNKNOWN_TOPIC_OR_PARTITION if it is about another partition.
 
 internal import KafkaProtocol
 internal import RaftConsensus
@@ -48,7 +49,8 @@ struct QuorumWire {
     static let partition: Int32 = 0
     /// The node ID that means "no node" in Kafka's protocol.
     static let nobody: Int32 = -1
-    /// The maximum bytes that a Fetch or FetchSnapshot request asks for. A dmq leader sends less.
+    /// The maximum bytes that a Fetch or FetchSnapshot request asks for. A leader that runs dmq returns at
+    /// most about 1 MiB anyway.
     static let fetchByteCount: Int32 = 8 << 20
 
     /// The errors that Raft knows, and their codes.
