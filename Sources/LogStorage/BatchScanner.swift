@@ -1,10 +1,11 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Iterates over the batch headers of a segment file. Reads one window of the file at a time, and skips the
-/// records of batches that are larger than the window.
+/// Iterates over the batch headers of a segment file. Reads the file one buffer (the "window") at a time. The
+/// records of a batch that is larger than the buffer are skipped without being read.
 ///
-/// Must stay on its lane, because the window is the lane's scratch buffer. Allocates nothing.
+/// Use a scanner only on the lane (thread) that owns the log, because the buffer belongs to that thread.
+/// Scanning allocates no memory.
 struct BatchScanner {
     private let file: any File
     private let buffer: IOBuffer
@@ -14,7 +15,7 @@ struct BatchScanner {
     let endPosition: Int64
     private var windowStart: Int64 = 0
     private var windowByteCount = 0
-    /// Size of the batch before `position`.
+    /// The size of the batch that ends at `position`.
     private var lastBatchByteCount = 0
 
     init(file: any File, from position: Int64, to endPosition: Int64, buffer: IOBuffer) {

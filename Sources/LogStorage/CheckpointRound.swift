@@ -2,20 +2,21 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// A checkpoint of a lane's logs, split into steps so that the lane does not block on the disk. Each log that
-/// was written to needs one or more syncs, and the checkpoint files need further ones.
+/// One checkpoint of all logs of a lane (the thread that owns them). A checkpoint needs many syncs, so it is
+/// split into steps, and the slow steps can run on another thread:
 ///
-/// | step | where | what |
-/// | --- | --- | --- |
-/// | `LogManager.beginCheckpoint` | the lane | collects recovery points, unsynced indexes, snapshots |
-/// | `syncLogs` | any thread | syncs those indexes and producer snapshots |
-/// | `LogManager.take` | the lane | records the points, except of logs truncated or closed meanwhile |
-/// | `writeFiles` | any thread | replaces the checkpoint files |
-/// | `LogManager.finish` | the lane | tells each log which offsets are checkpointed |
+/// - `LogManager.beginCheckpoint`, on the lane, collects each log's recovery point, unsynced indexes and
+///   producer snapshot.
+/// - `syncLogs`, on any thread, syncs those indexes and snapshots.
+/// - `LogManager.take`, on the lane, records the recovery points in memory. It skips logs that were truncated
+///   or closed meanwhile.
+/// - `writeFiles`, on any thread, replaces the checkpoint files.
+/// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
-/// `LogManager.checkpoint` runs all steps at once. A round may be dropped after any step.
+/// `LogManager.checkpoint` runs all steps at once. It is safe to abandon a round after any step.
 public final class CheckpointRound: @unchecked Sendable {
-    // @unchecked: only the thread that runs the current step uses it; logs are accessed on their lane only.
+    // @unchecked: only the thread that runs the current step uses the round. The logs are accessed only on
+    // the lane (thread) that owns them.
 
     fileprivate var parts: [CheckpointPart]
     fileprivate var points: [(part: CheckpointPart, point: RecoveryPoint)] = []
@@ -41,7 +42,8 @@ public final class CheckpointRound: @unchecked Sendable {
     /// Whether `writeFiles` has anything to do.
     public var needsFiles: Bool { onlineDirectories.contains { $0.checkpoints.hasChanged } }
 
-    /// Writes the checkpoint files, with the offsets that this lane and other lanes have recorded.
+    /// Writes the checkpoint files. All lanes (threads) share these files, so the offsets that other lanes
+    /// have recorded are written too.
     public func writeFiles() throws(LogError) {
         for opened in onlineDirectories { try opened.checkpoints.write() }
     }
@@ -53,7 +55,7 @@ struct CheckpointPart {
     fileprivate let directory: LogDirectory
     /// The recovery point to checkpoint; nil if the log has not changed since it was opened.
     let recoveryPoint: Offset?
-    /// The value of `PartitionLog.cutCount` when the round began, to detect a later truncation.
+    /// The log's truncation counter when the checkpoint began. A different value later reveals a truncation.
     fileprivate let cutCount: Int
     /// The log's active segment when the round began.
     fileprivate let segment: LogSegment
@@ -63,8 +65,8 @@ struct CheckpointPart {
     fileprivate let snapshot: SnapshotDraft?
     fileprivate var failure: IOError?
 
-    /// A producer snapshot at the log end offset. Written under a temporary name first, so that recovery
-    /// never loads it if the log is truncated during the round.
+    /// A producer snapshot at the log end offset. It is first written under a temporary name, so that
+    /// recovery never loads it if the log is truncated during the checkpoint.
     fileprivate struct SnapshotDraft {
         let offset: Offset
         let bytes: [UInt8]
@@ -91,8 +93,9 @@ struct CheckpointPart {
             try file.sync(.data)
         } catch {
             failure = error
-            // The kernel reports a failed sync only once, so it counts even if the part is dropped later.
-            // Whether a missing file is a failure is decided on the lane: the log may have been deleted.
+            // Report the error now, even if this log is later left out of the checkpoint: the kernel reports
+            // a failed sync only once. A missing file is judged later, because the log may just have been
+            // deleted.
             if error.errno != .noSuchFile { _ = directory.writeFailed(error) }
         }
     }
@@ -102,8 +105,9 @@ struct CheckpointPart {
 }
 
 extension PartitionLog {
-    /// Collects this log's share of a checkpoint. Returns nil if the log cannot be checkpointed now: it has
-    /// no record yet, its directory is offline, or a full disk has interrupted a truncation.
+    /// Collects this log's recovery point and the files to sync before that point is checkpointed. Returns
+    /// nil if the log has never held a record, its directory is offline, or a full disk has interrupted a
+    /// truncation.
     fileprivate func beginCheckpoint() -> CheckpointPart? {
         guard directory.failure == nil, birth == nil else { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
@@ -130,7 +134,8 @@ extension PartitionLog {
             transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot)
     }
 
-    /// Applies the results of the part's finished syncs to the log, and returns the offsets to checkpoint.
+    /// Marks the indexes in `part` as synced and gives its producer snapshot its final name. Returns the
+    /// offsets to write to the checkpoint files.
     fileprivate func take(_ part: CheckpointPart) throws(LogError) -> RecoveryPoint {
         if let failure = part.failure { throw directory.writeFailed(failure) }
         if let synced = part.offsets { part.segment.openedOffsetIndex?.noteSynced(synced) }
@@ -160,9 +165,11 @@ extension LogManager {
             chosen.compactMap { $0.beginCheckpoint() }, opened.map { [$0] } ?? store.directories)
     }
 
-    /// Records the recovery points of a round for the checkpoint files. Called after `syncLogs`.
-    /// - Returns: true if it must be called again. Writing a log's new leader epoch blocks the lane, so the
-    ///   call returns after each such write to let other work run.
+    /// Records each log's recovery point in memory, for the next write of the checkpoint files. Call it after
+    /// `syncLogs`.
+    /// - Returns: true if logs remain, so that it must be called again. The call returns early after writing
+    ///   a log's leader epoch file, because that write blocks the thread and other work should get a chance
+    ///   to run.
     public func take(_ round: CheckpointRound) -> Bool {
         while let part = round.parts.popLast() {
             guard part.directory.failure == nil else {
@@ -173,8 +180,7 @@ extension LogManager {
                 part.snapshot?.discard()
                 continue
             }
-            // The log's first change came after the round began, so nothing was synced: wait for the next
-            // round.
+            // Skip a log that was first changed after this checkpoint began: its files were not synced.
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
             let hasEpochs = part.log.leaderEpochs.unwrittenFrom != nil
             do {

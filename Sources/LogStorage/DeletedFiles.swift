@@ -8,7 +8,7 @@ struct FileRemoval: Sendable {
     let indexPaths: [String]
     /// The path of the segment's log file.
     let path: String
-    /// Set if the log file was moved to the pool of recycled files; it is then zeroed instead of removed.
+    /// Set if the log file will be reused for a new segment. It is then filled with zeros instead of removed.
     let claim: RecycledFiles.Claim?
 
     /// Removes the files, on any thread. Missing files are no error: the whole log may have been deleted.

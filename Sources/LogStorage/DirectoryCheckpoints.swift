@@ -25,8 +25,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         var offsets: [TopicPartition: Offsets]
         /// Partitions that were removed in memory but are still listed in the files on disk.
         var unwrittenRemovals: Set<TopicPartition> = []
-        /// How often a checkpointed offset was lowered, and how many of those changes are on disk. The two
-        /// differ after a write failed on a full disk.
+        /// The number of times that a truncation has lowered a checkpointed offset. `writtenLowered` counts
+        /// how many of those changes are on disk. The two differ after a write has failed on a full disk.
         var lowered = 0
         var writtenLowered = 0
         /// The number of changes so far, and how many of them are written to all checkpoint files.
@@ -61,7 +61,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
     }
 
     private struct Kind: @unchecked Sendable {
-        // @unchecked: a key path without captures.
+        // @unchecked: the key path in `field` is immutable and captures no values.
         let name: String
         let field: WritableKeyPath<Offsets, Offset?>
     }
@@ -72,8 +72,9 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         name: LogLayout.cleanerOffsetCheckpoint, field: \.firstDirtyOffset)
     private static let highWatermarks = Kind(
         name: LogLayout.highWatermarkCheckpoint, field: \.highWatermark)
-    /// The checkpoint files in write order. Log start offsets precede recovery points: state below a recovery
-    /// point is not rebuilt after a crash, and may have been derived without the records below the log start.
+    /// The checkpoint files, in the order in which they are written. Log start offsets must be written before
+    /// recovery points. Recovery trusts the state below a recovery point, and that state may have been built
+    /// without the records below the new log start offset.
     private static let kinds = [logStarts, recoveryPoints, highWatermarks, cleanerOffsets]
 
     public subscript(partition: TopicPartition) -> Offsets {
@@ -158,8 +159,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// Makes the log start offsets up to sequence number `number` durable. Threads that call while the file
-    /// is being written share the next write.
+    /// Makes durable the log start offsets that `noteLogStart` has recorded, up to its call that returned
+    /// `number`. Threads that call this while the file is being written share the next write.
     func writeLogStarts(upTo number: Int) throws(LogError) {
         try write([Self.logStarts]) { state in state.writtenLogStarts >= number }
     }

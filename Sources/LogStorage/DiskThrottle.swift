@@ -7,7 +7,7 @@ public import Base
 /// interval the rate is exceeded by at most the bytes of one call.
 public final class DiskThrottle: Sendable {
     private struct State: Sendable {
-        /// The earliest time of the next admission, in monotonic nanoseconds.
+        /// The earliest time at which the next read or write may start, in monotonic nanoseconds.
         var paidNanoseconds: UInt64 = 0
         var bytesPerSecond: Double?
     }
@@ -17,7 +17,7 @@ public final class DiskThrottle: Sendable {
     private let state: Locked<State>
     /// The longest single wait, in nanoseconds, so that a waiting thread notices a change of the rate.
     private static let longestWait: UInt64 = 1_000_000_000
-    /// The longest delay that one admission can cause, however low the rate: one hour, in nanoseconds.
+    /// The longest delay that one call of `admit` can cause, however low the rate: one hour, in nanoseconds.
     private static let highestCost = 3.6e12
 
     /// - Parameters:

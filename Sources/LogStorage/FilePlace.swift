@@ -13,7 +13,8 @@ enum FilePlace {
         case .fixed(let path): path
         case .log(let place, let kind, let baseOffset): place.filePath(kind, baseOffset)
         case .provisional(let place, let baseOffset):
-            // Not the `.cleaned` suffix: compaction may be working on this segment at the same time.
+            // Use `.tmp`, not `.cleaned`: compaction may be writing a `.cleaned` index for this segment right
+            // now.
             place.filePath(.offsetIndex, baseOffset) + LogLayout.temporarySuffix
         }
     }

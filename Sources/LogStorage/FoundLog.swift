@@ -8,7 +8,8 @@ public enum FoundLogChoice: Sendable {
     case open(LogConfiguration, TopicID?)
     /// Skip the directory, because another component opens it.
     case leave
-    /// Rename the directory with the suffix `-stray` and keep it: its partition or topic ID is unknown.
+    /// Keep the directory but rename it to `-stray`, because the cluster does not know its partition or topic
+    /// ID.
     case setAside(reason: String)
 }
 
@@ -43,7 +44,8 @@ extension LogStore {
         return nil
     }
 
-    /// Recovers, skips or sets aside a found log, as `choosing` decides. The caller must sync the result.
+    /// Handles a partition directory found at startup: recovers its log, skips it or renames it to `-stray`,
+    /// as `choosing` decides. The caller must sync a recovered log.
     func recover(
         _ found: FoundLog, _ choosing: (TopicPartition, TopicID?) -> FoundLogChoice,
         _ newID: () -> UniqueID, _ context: ScanContext

@@ -2,7 +2,8 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Receives the progress of a log's appends from `GroupCommit`, on the log's lane.
+/// Is notified when a log's appends have been written or synced, or have failed. `GroupCommit` calls it on
+/// the lane (thread) that owns the log.
 protocol GroupCommitOwner: AnyObject {
     /// `writtenEndOffset` or `syncedEndOffset` grew.
     func groupCommitAdvanced()
@@ -12,24 +13,24 @@ protocol GroupCommitOwner: AnyObject {
     func groupCommitNeedsFlush()
 }
 
-/// Group commit for one log: collects the appends of one turn of the lane, writes them with one call, and
-/// lets all appends that need durability share one fdatasync.
+/// Group commit for one log. Collects the appends of one event-loop iteration and writes them with one system
+/// call. All appends that need durability share one fdatasync.
 ///
-/// The log has three end offsets, each at most the one above:
+/// The log has three end offsets:
 ///
-///     queued   the next offset to be assigned; bytes may still be in memory only
-///     written  readers see everything before it (page cache)
-///     synced   survives a power cut
+/// - `queuedEndOffset` is the next offset to assign. Records below it may still be only in memory.
+/// - `writtenEndOffset` is at most that. Records below it are in the page cache and can be read.
+/// - `syncedEndOffset` is the lowest. Records below it survive a power failure.
 ///
-/// At most one queued write and one sync of the active segment are in flight; later appends join the next
-/// one. Rolled segments are synced concurrently; `synced` passes the end of a segment only after that
-/// segment's own sync.
+/// At most one asynchronous write and one sync of the active segment are in flight. Later appends wait and
+/// share the next one. After a roll, the old segment is synced in the background, and `syncedEndOffset` does
+/// not pass its end before that sync has completed.
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
     private(set) var syncedEndOffset: Offset
 
-    /// The file of the active segment and the position that the next pending byte goes to.
+    /// The active segment's file. The next write goes to `pendingPosition` in it.
     private var file: any File
     private(set) var pendingPosition: Int64
     private var pending: [BufferSlice] = []
@@ -38,36 +39,37 @@ final class GroupCommit: AppendCompletionHandler {
     private(set) var pendingByteCount = 0
     /// Whether an unsynced append needs a sync that has not been started yet.
     private var wantsSync = false
-    /// Whether all appends that wait for the next sync allow it to be delayed. Valid while `wantsSync` is
-    /// set.
+    /// Whether all appends that wait for the next sync allow that sync to be delayed. Only meaningful while
+    /// `wantsSync` is true.
     private(set) var mayDelaySync = false
     private var isFlushNoted = false
     /// Whether `writtenEndOffset` has advanced without the owner being notified yet.
     private var hasNews = false
-    /// The error of a write between two flushes. Reported by the next flush, because the caller of the
-    /// current append does not know its offset yet.
+    /// The error of a write that `append` made because too many bytes were pending. The next `flush` reports
+    /// it. Reporting it at once would be too early: the caller of `append` does not know its offsets yet.
     private var earlyFailure: IOError?
 
-    /// The append queue; nil after `abandon`. The queue retains this object while it has requests in flight,
-    /// so keeping the reference would leak both, with their files and buffers.
+    /// The queue that runs asynchronous writes and syncs; nil after `abandon`. The queue retains this object
+    /// while requests are in flight, so `abandon` must break the reference cycle or both would leak.
     private var queue: (any AppendQueue)?
     private let road: AppendMethod
     private let owner: any GroupCommitOwner
 
     /// The write in flight and its end offset. Only used with `AppendMethod.queued`.
     private var writeInFlight: (token: CompletionToken, endOffset: Offset, byteCount: Int)?
-    /// Syncs in flight, oldest first.
+    /// One entry for each sync in flight, oldest first.
     private var tickets: [SyncTicket] = []
     private var activeSyncIsInFlight = false {
         didSet {
             if activeSyncIsInFlight != oldValue { wave.count += activeSyncIsInFlight ? 1 : -1 }
         }
     }
-    /// Counts the syncs in flight of all logs on this lane and in this log directory.
+    /// Counts the syncs in flight for all logs that share this log's thread and log directory.
     let wave: SyncWave
     private var nextToken: UInt64 = 0
     private var failure: IOError?
-    /// Whether a sync was requested or in flight when the failure occurred; `reset` then requests another.
+    /// Whether a sync was requested or in flight when a write or sync failed. If so, `reset` requests a new
+    /// sync.
     private var owesSync = false
 
     private struct SyncTicket {
@@ -78,8 +80,9 @@ final class GroupCommit: AppendCompletionHandler {
         var isDone = false
     }
 
-    /// Pending appends are written before the end of the turn when they reach this size. More would hold
-    /// memory, and drop out of the CPU cache before they are copied.
+    /// When the pending appends reach this size, they are written at once instead of at the next `flush`.
+    /// Collecting more would use more memory, and the bytes would leave the CPU cache before they are
+    /// written.
     static let flushByteCount = 1 << 20
     /// The number of pending appends that forces an early write; below the kernel's limit of 1,024 iovecs.
     static let flushSliceCount = 512
@@ -106,8 +109,8 @@ final class GroupCommit: AppendCompletionHandler {
         tickets.reserveCapacity(8)
     }
 
-    /// The offset that may be checkpointed as the recovery point: `syncedEndOffset`, but kept inside a rolled
-    /// segment until that segment, including its final file size, is durable.
+    /// The offset that may be checkpointed as the recovery point. Normally this is `syncedEndOffset`. After a
+    /// roll it stays below the end of the old segment until that segment, including its file size, is synced.
     var recoveryPoint: Offset {
         guard let unfinished = tickets.first(where: { !$0.isActiveSegment }) else { return syncedEndOffset }
         return min(syncedEndOffset, unfinished.endOffset - 1)
@@ -118,7 +121,8 @@ final class GroupCommit: AppendCompletionHandler {
 
     var isIdle: Bool { pending.isEmpty && writeInFlight == nil && tickets.isEmpty }
 
-    /// Queues `slice`, whose offsets are already assigned, after all earlier appends.
+    /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
+    /// assigned.
     ///
     /// The next `flush` writes it (synchronously with `AppendMethod.direct`). If `durably` is set, a sync
     /// follows asynchronously.
@@ -128,7 +132,7 @@ final class GroupCommit: AppendCompletionHandler {
         pendingByteCount += slice.byteCount
         queuedEndOffset = endOffset
         if durably { wantSync(mayDelay: mayDelay) }
-        // Only write here; `flush` starts the sync, so that all appends of the turn share it.
+        // Write now, but leave the sync to `flush`, so that all appends until then share one sync.
         if road == .direct, pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount {
             writeEarly()
         }
@@ -179,7 +183,8 @@ final class GroupCommit: AppendCompletionHandler {
         }
     }
 
-    /// Writes the pending appends on the lane's thread.
+    /// Writes the pending appends on the calling thread, and starts a requested sync unless `holdsSync` is
+    /// set.
     /// - Returns: whether a sync was postponed to the next flush.
     private func flushDirectly(_ queue: any AppendQueue, _ holdsSync: Bool) -> Bool {
         do throws(IOError) {
@@ -259,7 +264,7 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure error: IOError?) {
-        // Ignore completions of requests from before a failure and its truncation: their tokens are stale.
+        // Ignore the completion of a request that is no longer tracked: it was started before a failure.
         let isCurrent = writeInFlight?.token == token || ticketIndex(token) != nil
         guard isCurrent, failure == nil else { return }
         if let error { return fail(error) }
@@ -277,8 +282,8 @@ final class GroupCommit: AppendCompletionHandler {
         if !pending.isEmpty || wantsSync { noteFlush() }
     }
 
-    /// The index in `tickets` of the sync with `token`. A plain loop, because `firstIndex(where:)` allocates
-    /// in debug builds, where tests also check that appends do not allocate.
+    /// The index in `tickets` (the syncs in flight) of the sync with `token`. This is a plain loop because
+    /// `firstIndex(where:)` allocates in debug builds, and tests check that appends do not allocate.
     private func ticketIndex(_ token: CompletionToken) -> Int? {
         var index = 0
         while index < tickets.count {
@@ -293,7 +298,8 @@ final class GroupCommit: AppendCompletionHandler {
         tickets[index].isDone = true
         wave.noteSync(since: tickets[index].start)
         if tickets[index].isActiveSegment { activeSyncIsInFlight = false }
-        // Removing from the front is cheap: there is one ticket for the active segment and one per roll.
+        // Removing the first element is cheap: the array has one sync for the active segment and one per
+        // roll.
         while !tickets.isEmpty, tickets[0].isDone {
             syncedEndOffset = max(syncedEndOffset, min(tickets[0].endOffset, writtenEndOffset))
             tickets.remove(at: 0)
@@ -332,15 +338,15 @@ final class GroupCommit: AppendCompletionHandler {
         if let failure { throw failure }
     }
 
-    /// Directs further appends to another segment's file. Only syncs of rolled segments may be in flight, and
-    /// no append may be pending.
+    /// Makes further appends go to another segment's file. When this is called, no append may be pending, and
+    /// the only syncs in flight may be those of earlier, rolled segments.
     ///
     /// - Parameter rolledFile: the previous segment's file. It is synced in the background, and
     ///   `syncedEndOffset` waits for that sync.
     func switchFile(to file: any File, position: Int64, rolledFile: (any File)?) {
         invariant(
             pending.isEmpty && writeInFlight == nil, "switching files with \(pendingByteCount) bytes pending")
-        // Sync even if all batches are synced: the file's preallocated space has just been truncated.
+        // Sync the old file even if all its batches are synced: the roll has just changed its size.
         if let rolledFile {
             queue?.sync(rolledFile, addTicket(endOffset: writtenEndOffset, isActiveSegment: false), self)
         }
@@ -349,8 +355,9 @@ final class GroupCommit: AppendCompletionHandler {
         pendingPosition = position
     }
 
-    /// After a truncation: the log now ends at `endOffset`, at `position` of `file`, all of it written.
-    /// Clears a failure, whose appends the truncation has removed.
+    /// Restarts appending after a truncation. The log now ends at offset `endOffset`, which is byte
+    /// `position` of `file`. Also clears an earlier write failure, because the truncation has removed the
+    /// failed appends.
     func reset(file: any File, position: Int64, endOffset: Offset, syncedEndOffset: Offset? = nil) {
         invariant(isIdle, "resetting a log with appends in flight")
         self.file = file

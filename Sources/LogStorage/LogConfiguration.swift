@@ -49,7 +49,7 @@ public struct LogConfiguration: Sendable, Equatable {
     public var segmentByteCount = 1 << 30
     /// `segment.ms`: a segment is rolled when its first record is this old.
     public var segmentMilliseconds: Int64 = 7 * 24 * 3_600_000
-    /// `segment.jitter.ms`: up to this much is taken off `segment.ms`, at random per segment.
+    /// `segment.jitter.ms`: each segment subtracts a random time of up to this much from `segment.ms`.
     public var segmentJitterMilliseconds: Int64 = 0
     /// `index.interval.bytes`: the minimum number of log bytes between two index entries.
     public var indexIntervalByteCount = 4096
@@ -77,7 +77,8 @@ public struct LogConfiguration: Sendable, Equatable {
     public var maximumCompactionLagMilliseconds = Int64.max
     /// `delete.retention.ms`: how long compaction keeps tombstones and transaction markers.
     public var deleteRetentionMilliseconds: Int64 = 24 * 3_600_000
-    /// `file.delete.delay.ms`: how long a deleted segment's files stay, renamed.
+    /// `file.delete.delay.ms`: how long the files of a deleted segment are kept, as `.deleted`, before
+    /// removal.
     public var fileDeleteDelayMilliseconds: Int64 = 60_000
     /// `producer.id.expiration.ms`: how long the state of an idle producer is kept.
     public var producerIDExpirationMilliseconds: Int64 = 24 * 3_600_000
@@ -96,7 +97,7 @@ public struct LogConfiguration: Sendable, Equatable {
     /// offsets are assigned, and neither write nor sync has to allocate.
     public var preallocatesSegments = true
     /// Whether appends are accepted even when free space is below `dmq.disk.reserve.bytes`. Set for the
-    /// metadata log, because deleting topics to free space needs it.
+    /// metadata log, because deleting a topic to free space requires an append to that log.
     public var usesReserve = false
 
     public init() {}

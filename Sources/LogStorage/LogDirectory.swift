@@ -14,7 +14,7 @@ public final class LogDirectory: @unchecked Sendable {
     public let logger: Logger
     /// `dmq.disk.reserve.bytes`: appends are refused while the volume has less room than this.
     public let reserveByteCount: Int64
-    /// Deleted segments' files, kept for reuse.
+    /// A pool of files of deleted segments. New segments reuse them instead of creating files.
     public let recycledFiles: RecycledFiles
 
     /// How much free space the volume has.
@@ -40,8 +40,8 @@ public final class LogDirectory: @unchecked Sendable {
     }
 
     private let state = Locked(State())
-    /// Whether the directory is offline or short of space. While it is false, appends and reads skip the lock
-    /// on `state`.
+    /// Whether the directory is offline or short of space. Appends and reads check this atomic flag first, so
+    /// that they need not lock `state` in the normal case.
     private let isTroubled = Atomic(false)
     /// Bytes allocated for appends since free space was last measured.
     private let allocatedSinceLook = Atomic<Int64>(0)
@@ -129,7 +129,8 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// Takes the directory offline; only the first call has an effect. Returns the error to throw on.
+    /// Takes the directory offline; only the first call has an effect. Returns the error for the caller to
+    /// throw.
     @discardableResult
     public func fail(_ error: IOError) -> LogError {
         let isFirst = change { state in
@@ -144,9 +145,9 @@ public final class LogDirectory: @unchecked Sendable {
         return .directoryOffline(path: path, reason: "\(error)")
     }
 
-    /// Handles a failed write, sync or rename, and returns the error to throw. A full disk rejects appends, a
-    /// lack of descriptors or mappings fails only this operation, and any other error takes the directory
-    /// offline.
+    /// Handles a failed write, sync or rename, and returns the error to throw. After a full disk, appends are
+    /// rejected until there is space. Running out of file descriptors or memory mappings fails only this
+    /// operation. Any other error takes the directory offline.
     func writeFailed(_ error: IOError) -> LogError {
         if error.meansNoHandle { return noteDescriptorsWanting(error) }
         guard error.meansNoRoom else { return fail(error) }
@@ -178,8 +179,8 @@ public final class LogDirectory: @unchecked Sendable {
     /// The number of partition directories that this process has created here.
     var childCount: Int { state.withLock { $0.childCount } }
 
-    /// Makes the partition directories up to sequence number `number` durable. One sync covers all that were
-    /// created so far, such as the partitions of one request.
+    /// Syncs the log directory, unless the partition directory for which `createChild` returned `number` is
+    /// already durable. One sync covers all partition directories created so far.
     func syncChildren(upTo number: Int) throws(IOError) {
         let (made, synced) = state.withLock { ($0.childCount, $0.syncedChildCount) }
         guard synced < number else { return }
@@ -224,8 +225,9 @@ public final class LogDirectory: @unchecked Sendable {
     /// Counts bytes preallocated for appends, so that `checkReserve` knows when to measure free space.
     func noteAllocation(_ byteCount: Int64) { allocatedSinceLook.add(byteCount, ordering: .relaxed) }
 
-    /// Measures free space if half the reserve was allocated since the last measurement, because a fast
-    /// writer could use up the reserve between two calls of `watch`. Throws if appends must be rejected.
+    /// Throws if appends must be rejected because free space has fallen below `dmq.disk.reserve.bytes`. Free
+    /// space is normally measured once a second, but a fast writer could fill the disk in between. So this
+    /// measures it again whenever half of the reserve's size has been allocated since the last measurement.
     func checkReserve(usesReserve: Bool) throws(LogError) {
         guard reserveByteCount > 0, allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 2
         else { return }
@@ -260,8 +262,9 @@ public final class LogDirectory: @unchecked Sendable {
             ])
     }
 
-    /// Classifies the free space. Accepting appends again needs `reopenByteCount` more, so that one freed
-    /// block does not make the state flap.
+    /// Decides from the free space whether appends are accepted. Once they are rejected, `reopenByteCount`
+    /// extra bytes must be free before they are accepted again, so that the state does not flip with each
+    /// freed block.
     private func room(of space: VolumeSpace, before room: Room) -> Room {
         switch room {
         case .enough: return space.available < reserveByteCount ? .reserve : .enough

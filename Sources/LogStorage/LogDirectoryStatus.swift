@@ -15,7 +15,8 @@ public struct LogDirectoryStatus: Sendable, Equatable {
 }
 
 extension LogStore {
-    /// The state of every directory in `log.dirs`, in that order. Any thread; costs a lock for each.
+    /// The state of every directory in `log.dirs`, in that order. May be read on any thread; takes each
+    /// directory's lock.
     public var status: [LogDirectoryStatus] {
         configuration.directoryPaths.map { path in
             guard let directory = directories.first(where: { $0.directory.path == path })?.directory else {

@@ -2,8 +2,8 @@ internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// Why an operation on a log was refused or failed. Each case carries the values that show it; the broker
-/// maps each case to one Kafka error code.
+/// The reason why an operation on a log was rejected or failed. The broker maps each case to one Kafka error
+/// code.
 public enum LogError: Error, Sendable {
     /// An I/O error. After a failed write or sync the log directory is offline.
     case io(IOError)

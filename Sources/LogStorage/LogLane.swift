@@ -4,17 +4,19 @@ public import SystemIO
 
 /// How appends are written to the segment file and synced.
 public enum AppendMethod: String, Sendable, CaseIterable {
-    /// pwritev on the lane's thread; then, if requested, one shared fdatasync through the append queue.
+    /// The thread that owns the log writes with pwritev. If a sync is needed, one asynchronous fdatasync
+    /// follows for all waiting appends.
     case direct
-    /// One write linked with an fdatasync, both through the append queue and shared by all waiting appends.
+    /// The write and the fdatasync after it are both asynchronous. All waiting appends share one such pair.
     case queued
 }
 
-/// The state shared by the logs of one lane: append queue, clock, scratch memory and the logs to flush.
+/// The state shared by all logs of one lane (an event-loop thread that owns partitions): the queue for
+/// asynchronous I/O, the clock, scratch memory and the list of logs to flush.
 ///
-/// A lane and all its logs are used by one thread at a time. In a typical turn the lane calls
-/// `PartitionLog.append…` for each request, then `flush` once, then `poll` when idle. A caller that sets
-/// `holdsSyncs` must call `syncHeld` when it expects no more appends.
+/// This object and its logs are used by one thread at a time. In each event-loop iteration, the thread
+/// appends to its logs, calls `flush` once, and calls `poll` when it is idle. A caller that sets `holdsSyncs`
+/// must call `syncHeld` when it expects no more appends.
 public final class LogLane {
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
@@ -26,13 +28,15 @@ public final class LogLane {
     /// While true, `AppendMethod.direct` writes appends but postpones syncs of active segments, so that
     /// further appends can share them. The caller must call `syncHeld` soon.
     public var holdsSyncs = false
-    /// Whether a postponed sync is not waiting for other syncs in flight, so that `syncHeld` would start it.
+    /// Whether `syncHeld` would start a sync now. True if a log has a postponed sync and this lane (thread)
+    /// has no sync in flight in that log's directory.
     public private(set) var owesSyncs = false
     /// Whether any log has a postponed sync.
     public private(set) var holdsBack = false
     private var waves: [SyncWave] = []
-    /// True while a thread other than the append queue's own runs the lane. Requests are then queued, but not
-    /// submitted or waited for. Only allowed for appends and reads, and if no request was pending before.
+    /// True while the logs are used by a thread that does not own `queue`. That thread may add I/O requests
+    /// to the queue, but may not submit them or wait for them. It may only append and read, and may only take
+    /// over while no request is pending.
     public var isQueueAway = false
 
     /// Creates a lane without logs.
@@ -60,12 +64,12 @@ public final class LogLane {
         limit > 0 ? Int64(jitter.next() % UInt64(limit)) : 0
     }
 
-    /// Remembers a log that has something to flush; each log calls once per turn.
+    /// Adds a log to the logs that the next `flush` handles. A log calls this only once between two flushes.
     func noteDirty(_ log: PartitionLog) { dirtyLogs.append(log) }
 
     /// Removes a closed or abandoned log from the logs to flush.
     func forget(_ log: PartitionLog) {
-        // A running flush is iterating over the list; it will reach this log and do nothing.
+        // Do not change the list while `flush` iterates over it. Flushing a closed log does nothing.
         if !isFlushing { dirtyLogs.removeAll { $0 === log } }
     }
 
@@ -94,8 +98,8 @@ public final class LogLane {
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
     }
 
-    /// Updates `holdsBack` and `owesSyncs` after a flush, when `dirtyLogs` has only logs with a postponed
-    /// sync.
+    /// Updates the flags that say whether syncs are postponed. Called at the end of a flush, when only the
+    /// logs with a postponed sync remain in `dirtyLogs`.
     private func noteHeld() {
         holdsBack = !dirtyLogs.isEmpty
         owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
@@ -121,14 +125,14 @@ public final class LogLane {
         return made
     }
 
-    /// A one-row histogram of this lane's sync durations for each log directory.
+    /// For each log directory, a histogram of how long the syncs of this lane (thread) took.
     public var syncTimes: [(path: String, times: HistogramTable)] {
         waves.map { ($0.directory.path, $0.times.separated()) }
     }
 
-    /// Delivers completions, waiting up to `waitNanoseconds` for the first when some are due (nil: without
-    /// limit).
-    /// - Returns: the number of completions delivered.
+    /// Handles completed asynchronous writes and syncs. If some are in flight but none has completed, waits
+    /// up to `waitNanoseconds` (nil: without limit).
+    /// - Returns: the number of completions handled.
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
         let delivered = queue.poll(waitNanoseconds: waitNanoseconds)

@@ -66,7 +66,7 @@ public enum PartitionDirectorySuffix: String, Sendable, CaseIterable {
 
 /// The parsed name of a partition directory.
 public struct PartitionDirectoryName: Hashable, Sendable {
-    /// With a `delete` or `stray` suffix the topic may have been cut to fit a file name's 255 bytes.
+    /// The partition. In a `-delete` or `-stray` directory, the topic name may be shortened to fit 255 bytes.
     public let partition: TopicPartition
     public let suffix: PartitionDirectorySuffix?
 

@@ -2,19 +2,21 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The logs of one lane: creates, finds and deletes them, and runs their periodic maintenance.
+/// Manages the logs of one lane (an event-loop thread that owns partitions): creates, finds and deletes them,
+/// and runs their periodic maintenance.
 ///
-/// Owned by the lane; the directories and their checkpoints are shared with the other lanes through
-/// `LogStore`.
+/// Only that thread may use it. All lanes share the log directories and checkpoint files through `LogStore`.
 public final class LogManager: RecoveryPointKeeper {
     public let store: LogStore
     public let lane: LogLane
     private(set) var logs = PartitionTable<PartitionLog>()
     /// Logs that are being moved to another log directory; see LogManager+Moving.swift.
     var moves: [TopicPartition: LogMove] = [:]
-    /// Empty `-future` directories that record unfinished moves, running or waiting, for the next startup.
+    /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
+    /// target. The next startup finds it and restarts the move.
     var announcedMoves: [TopicPartition: (path: String, directory: LogDirectory)] = [:]
-    /// Source logs of finished moves whose directories could not be renamed to `-delete` yet (disk full).
+    /// Old copies of logs that were moved to another log directory. Their directories still have to be
+    /// renamed to `-delete`, which failed because the disk was full.
     var unnamedLeftovers: [(log: PartitionLog, id: (UInt64, UInt64))] = []
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
@@ -57,10 +59,11 @@ public final class LogManager: RecoveryPointKeeper {
         return log
     }
 
-    /// Creates a partition's log in the online directory with the fewest logs of this lane. The log is not
-    /// durable until its first record is (see PendingLogCreation.swift).
+    /// Creates a partition's log in the online log directory that holds the fewest logs of this lane
+    /// (thread). The new files are not synced until the first append (see PendingLogCreation.swift).
     ///
-    /// Reuses an existing directory of the same topic, left by a failed open at startup or a failed creation.
+    /// If the partition already has a directory with the same topic ID, that directory is reused. A failed
+    /// creation or a failed open at startup can leave one.
     public func create(
         _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration
     ) throws(LogError) -> PartitionLog {
@@ -112,8 +115,8 @@ public final class LogManager: RecoveryPointKeeper {
     }
 
     /// Deletes a partition's log. The log is unavailable at once; its files are removed after
-    /// `file.delete.delay.ms`. Durable on return, unless the log directory is offline: the files then stay
-    /// until the next startup, whose caller must recognise the log as deleted.
+    /// `file.delete.delay.ms`. The deletion is durable on return, unless the log directory is offline. In
+    /// that case the files stay, and the next startup must recognise that the partition was deleted.
     ///
     /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
     public func delete(_ partition: TopicPartition, id: (UInt64, UInt64)) throws(LogError) {
@@ -132,7 +135,7 @@ public final class LogManager: RecoveryPointKeeper {
     func putAway(_ log: PartitionLog, id: (UInt64, UInt64)) throws(LogError) {
         let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
         let name = LogLayout.directoryName(log.partition, .delete, id: id)
-        // Cancel before the rename, so that a cleaner thread does not treat its missing files as a failure.
+        // Cancel compaction before the rename, or it would report the vanished files as a disk failure.
         log.cancelCleaning()
         try log.place.move(to: LogLayout.path(log.directory.path, name))
         deletions.append(
@@ -168,8 +171,8 @@ public final class LogManager: RecoveryPointKeeper {
 
     /// Applies retention, deleting at most `deletionLimit` segments. An error of one log is logged and does
     /// not stop the others.
-    /// - Returns: the number of deleted segments. At the limit, the lane should run other work and call
-    ///   again.
+    /// - Returns: the number of deleted segments. If it equals the limit, more may be due: the caller should
+    ///   let other work run and then call again.
     public func deleteOldSegments() -> Int {
         var deleted = 0
         for log in logs.values where log.directory.failure == nil && deleted < Self.deletionLimit {

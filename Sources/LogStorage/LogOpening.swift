@@ -10,7 +10,8 @@ public struct LogOpening: Sendable {
     public let recoveryPoint: Offset?
     /// The checkpointed log start offset; if nil, the log starts at its first segment.
     public let logStartOffset: Offset?
-    /// The checkpointed cleaner offset: compaction has left gaps only below it. Nil if never compacted.
+    /// The checkpointed offset up to which the log was compacted; nil if it never was. Compaction can have
+    /// left offset gaps only below it.
     public let cleanerOffset: Offset?
     /// Whether the broker shut down cleanly, after writing the checkpoints.
     public let wasShutDownCleanly: Bool

@@ -17,8 +17,8 @@ final class LogPlace {
         "\(path)/\(LogLayout.fileName(kind, baseOffset, suffix: suffix))"
     }
 
-    /// Opens the log's directory for a sync. Call it before renaming or removing files, so that the sync
-    /// cannot fail afterwards for lack of a descriptor.
+    /// Opens the log's directory so that it can be synced later. Call this before renaming or removing files:
+    /// opening it afterwards could fail if the process has run out of file descriptors.
     func openDirectory() throws(IOError) -> any OpenDirectory { try fileSystem.openDirectory(path) }
 
     /// Renames the directory, durably.

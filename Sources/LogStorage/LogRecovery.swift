@@ -9,7 +9,7 @@ struct LogRecovery {
     let place: LogPlace
     let context: ScanContext
     let logger: Logger
-    /// The open log directory. Opened before any file changes, so that its sync cannot lack a descriptor.
+    /// The log's directory. Opened before any file changes, because file descriptors could run out later.
     private var openedNames: (any OpenDirectory)?
     /// The contents of the log's directory when recovery began.
     private(set) var entries: [DirectoryEntry] = []
@@ -88,8 +88,8 @@ struct LogRecovery {
         log.logEndOffset = baseOffset
     }
 
-    /// Restarts the log, empty, at its log start offset. Needed when DeleteRecords advanced the log start and
-    /// a crash then lost the log's tail below it.
+    /// Restarts the log, empty, at its log start offset, which lies above its end. This happens if
+    /// DeleteRecords advanced the log start offset and a crash then lost unsynced records below that offset.
     private mutating func startAboveEnd() throws {
         logger.log(
             .warn, "log ends below its start, begun anew",
@@ -100,7 +100,7 @@ struct LogRecovery {
         let bases = log.segments.all.map(\.baseOffset)
         try addSegment(at: log.logStartOffset)
         log.recoveryPoint = log.logEndOffset
-        // Drop the old segments: recovery would mistake the gap before the new one for a lost tail.
+        // Drop the old segments, or the next recovery would take the offset gap after them for lost records.
         _ = log.segments.removeFirst(bases.count)
         try dropSegments(bases[...])
     }
@@ -157,7 +157,7 @@ struct LogRecovery {
         do throws(LogError) {
             while let header = try scanner.next() { end = header.nextOffset }
         } catch {
-            // A corrupt swap file replaces no later segments. An I/O error proves nothing, so it is thrown.
+            // Treat a corrupt `.swap` file as empty, so it replaces no later segment. Rethrow I/O errors.
             guard case .corrupt = error else { throw error }
             return baseOffset
         }
@@ -249,8 +249,8 @@ struct LogRecovery {
         }
     }
 
-    /// Truncates preallocated space from a segment that ends at the recovery point. Its batches were synced,
-    /// but a crash may have undone the truncation at its roll.
+    /// Cuts the preallocated space off a segment that ends at the recovery point. The segment's batches were
+    /// synced. The roll had already cut that space off, but a crash may have brought it back.
     private mutating func trim(_ segment: LogSegment, next: Offset?, _ recoveryPoint: Offset) throws -> Bool {
         do {
             let end = try segment.endPosition(before: next ?? recoveryPoint, buffer: context.buffer)
@@ -268,8 +268,8 @@ struct LogRecovery {
         }
     }
 
-    /// Replaces a segment's indexes with empty ones. Above the recovery point they need no temporary name:
-    /// after another crash the segment is rescanned in full, so a partial index does no harm.
+    /// Replaces a segment's indexes with empty ones. Below the recovery point the new offset index gets a
+    /// temporary name, so that another crash cannot leave a partial index that the next recovery would trust.
     private mutating func resetIndexes(of segment: LogSegment, _ recoveryPoint: Offset) throws {
         _ = try names()
         try segment.resetIndexes(
@@ -303,8 +303,8 @@ struct LogRecovery {
                     hasGaps = true
                 }
                 nextOffset = header.nextOffset
-                // Add no entries below the recovery point to a kept index: if only they survived a crash, the
-                // next recovery would start at them and skip the batches before.
+                // When extending an existing index, add no entries below the recovery point. If a crash kept
+                // only some of them, the next recovery would start there and skip the batches before.
                 let isKept = start != nil && header.lastOffset < recoveryPoint
                 segment.noteBatch(header, indexInterval: isKept ? Int.max : indexInterval)
                 noteEpoch(header)
@@ -326,7 +326,7 @@ struct LogRecovery {
         switch next {
         case nil: reach = .last
         case let next? where next == log.logEndOffset: reach = .complete
-        // A log without a checkpoint was copied here from elsewhere, and may have been compacted there.
+        // A log without a checkpoint entry was copied from elsewhere, and may have been compacted there.
         case let next?:
             let isBrought = opening.recoveryPoint == nil
             let mayBeCompacted = isBelow || isBrought || next <= opening.cleanerOffset ?? .zero
@@ -358,7 +358,7 @@ struct LogRecovery {
             if facts.end != .endOfFile {
                 segment.noteDamage(at: position, reason: reason, byteCount: fileByteCount)
             }
-            // A last segment that is too short leaves no hole; the log just ends earlier.
+            // A last segment that merely ends early has no damaged offset: the log is just shorter.
             if facts.end != .endOfFile || facts.reach != .last {
                 segment.firstDamagedOffset = log.logEndOffset
             }
@@ -401,7 +401,7 @@ struct LogRecovery {
             ])
     }
 
-    /// Removes segments, the last first and each durably before the next, so that a crash leaves no hole.
+    /// Removes segments, newest first, with a sync after each, so that a crash leaves no gap in the log.
     private mutating func dropSegments(_ bases: ArraySlice<Offset>) throws(IOError) {
         let names = try names()
         for base in bases.reversed() {
@@ -456,8 +456,8 @@ struct LogRecovery {
             log.leaderEpochs.assign(epoch, offset)
         }
         log.leaderEpochs.truncateFromStart(log.logStartOffset)
-        // Write removed epochs at once: their offsets are reused, perhaps in the same epoch, and a later
-        // recovery must not find stale entries. Other changes can be derived again and wait for a checkpoint.
+        // If epochs were removed, write the file now: their offsets will be reused, so a later recovery must
+        // not find them. Other changes can be derived from the log again and wait for the next checkpoint.
         if isCut { try log.leaderEpochs.write(to: path, fileSystem) }
     }
 
@@ -487,7 +487,7 @@ struct LogRecovery {
             try SegmentSwap.removeIfPresent(LogLayout.path(place.path, entry.name), fileSystem)
             removed = true
         }
-        // Offsets above the log end will be reused: a crash must not bring back snapshots of the old batches.
+        // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
         if removed { try names().sync() }
         let builder = ProducerStateBuilder(
             place: place, context: context, configuration: opening.configuration, logger: logger)

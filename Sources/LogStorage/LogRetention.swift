@@ -10,7 +10,8 @@ enum LogRetention {
         /// The base offset of the next segment.
         let endOffset: Offset
         let byteCount: Int64
-        /// Largest record timestamp, or when the file was last written where records carry no time.
+        /// The segment's largest record timestamp. If its records have none, the time when its file was last
+        /// written.
         let newestMilliseconds: Int64
     }
 
@@ -88,8 +89,8 @@ extension PartitionLog {
         }
     }
 
-    /// Logs that a record with a time in the future keeps a segment, and with it all later ones, although its
-    /// file is older than the retention time.
+    /// Logs a warning if a segment's file is older than `retention.ms` but the segment has a record timestamp
+    /// in the future. Retention then deletes neither this segment nor any later one.
     private func warnOfFuture(_ segment: LogRetention.Segment, written: Int64, _ now: Timestamp) {
         let time = configuration.retentionMilliseconds
         guard configuration.cleanupPolicy.contains(.delete), time >= 0,
@@ -117,7 +118,8 @@ extension PartitionLog {
     private func rollIfExpired(now: Timestamp) throws {
         let active = segments.active
         let time = configuration.retentionMilliseconds
-        // Do not roll while a truncation waits for disk space: producer state may be ahead of the log end.
+        // Do not roll during an unfinished truncation: the roll's producer snapshot could include removed
+        // batches.
         guard configuration.cleanupPolicy.contains(.delete), time >= 0, active.byteCount > 0,
             cutTarget == nil, commit.queuedEndOffset == highWatermark,
             now.rawValue.subtractingSaturated(try newestMilliseconds(of: active)) > time
@@ -135,7 +137,7 @@ extension PartitionLog {
             producers.truncateHead(to: newStart)
         }
         readPositions.removeAll()
-        // A running compaction starts at the first segment and would look for the deleted files.
+        // Cancel a running compaction, because it reads the segments that are about to be deleted.
         cancelCleaning()
         for _ in 0..<count {
             try setAside(segments[0])
@@ -153,9 +155,11 @@ extension PartitionLog {
         try SegmentSwap.removeSnapshots(below: newStart, keeping: snapshotOffset, in: place)
     }
 
-    /// Renames a segment's files to `.deleted`, the log file first, because it decides if the segment exists.
+    /// Renames a segment's files to `.deleted`. The log file comes first, because recovery treats a segment
+    /// without a log file as deleted.
     ///
-    /// After `noSpace` nothing has changed. An index is removed at once if there is no room for its new name.
+    /// If this throws `noSpace`, nothing has changed. An index that cannot be renamed on a full disk is
+    /// removed.
     func setAside(_ segment: LogSegment) throws(IOError) {
         let fileSystem = place.fileSystem
         for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
@@ -185,7 +189,7 @@ extension PartitionLog {
         deletedFiles.takeDue(at: all ? UInt64.max : lane.monotonicMilliseconds).map { entry in
             let base = entry.segment.baseOffset
             let path = place.filePath(.log, base, suffix: .deleted)
-            // Recycling overwrites the file, so it is only allowed if no `LogSlice` still reads it.
+            // Reusing the file for a new segment overwrites it, so no reader may still hold it.
             let isUnused = entry.segment.releaseFileIsUnused()
             return FileRemoval(
                 directory: directory,

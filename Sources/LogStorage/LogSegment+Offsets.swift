@@ -1,15 +1,17 @@
 internal import RecordFormat
 internal import SystemIO
 
-// Records go to readers by sendfile, and readers check their checksums. No reader can tell a damaged base
-// offset from a gap that compaction has left: a consumer would skip records, and a follower would copy the
-// damage. So the headers of batches that come from the disk are read before the batches are sent.
+// Checks of batch offsets before a read. The broker sends batches with sendfile and leaves the checksum to
+// the receiver, but the checksum does not cover the base offset. A damaged base offset would look like a gap
+// left by compaction: a consumer would skip records, and a follower would copy the damage. So the broker
+// checks the headers of batches that come from the disk before it sends them.
 extension LogSegment {
     /// Marks all current batches for an offset check on their next read, because they may now come from the
     /// disk instead of the page cache.
     func distrustOffsets() { uncheckedBytes = 0..<byteCount }
 
-    /// Looks for a damaged header from the batch before the one that holds `offset` up to `limit`.
+    /// Checks that the batch headers are valid and their offsets ascend. The check starts before the batch
+    /// that holds `offset` and ends at the file position `limit`.
     ///
     /// - Parameters:
     ///   - limit: a batch boundary.

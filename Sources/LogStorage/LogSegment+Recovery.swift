@@ -60,12 +60,13 @@ extension LogSegment {
         return try file()
     }
 
-    /// Drops the page cache of `file` from `position` on, so that reads show what is on disk. After a failed
-    /// sync, cached pages that will never be written outlive the process and would look durable to recovery.
+    /// Drops the cached pages of `file` from `position` on, so that recovery reads what is really on disk.
+    /// After a failed sync, the kernel keeps pages that it will never write, even across a restart of the
+    /// broker. Recovery would mistake them for durable data.
     func discardCache(of file: any File, from position: Int64 = 0) {
         guard let error = file.discardCache(from: position) else { return }
-        // The directory stays online: the lost pages are dropped now, and if the disk is still broken, the
-        // syncs of this recovery will fail.
+        // The error reports writes that the previous process lost, so it is only logged. If the disk is still
+        // broken, the syncs of this recovery will fail and take the directory offline.
         place.directory.logger.log(
             .warn, "unsynced writes of the previous process were lost", [LogField("reason", error)])
     }
@@ -91,8 +92,8 @@ extension LogSegment {
         releaseFiles()
         isSealed = false
         try discardIndexCaches()
-        // Open the indexes without validating or rebuilding them. A crash may have left garbage at their end,
-        // but their entries below the recovery point are needed, because that part is not scanned.
+        // Open the indexes without the usual validation, which would rebuild them if a crash left garbage at
+        // their end. Their entries below the recovery point are valid and are kept.
         let offsets = try OffsetIndex.openForAppend(
             at: .log(place, .offsetIndex, baseOffset), baseOffset: baseOffset,
             maximumByteCount: configuration.segmentIndexByteCount, place.fileSystem)
@@ -121,8 +122,8 @@ extension LogSegment {
         var last = baseOffset - 1
         var isSound = true
         try transactionIndex.forEach { entry in
-            // A marker's offset is above its transaction's first offset, so preallocated zeros fail this
-            // test.
+            // In a valid entry the first offset is below the marker's offset, so an all-zero entry is
+            // rejected.
             isSound =
                 isSound && entry.firstOffset < entry.lastOffset && entry.lastOffset > last
                 && entry.lastOffset < limit
@@ -133,8 +134,8 @@ extension LogSegment {
         return count
     }
 
-    /// The batch that an index entry points to: the segment's start if `entry` is nil, and nil if the entry
-    /// does not match the log.
+    /// Returns the base offset and position of the batch that an offset index entry points to. Returns the
+    /// segment's start if `entry` is nil. Returns nil if the file has no matching batch at that position.
     private func scanStart(_ entry: OffsetPosition?) throws(IOError) -> OffsetPosition? {
         guard let entry else { return OffsetPosition(offset: baseOffset, position: 0) }
         let buffer = IOBuffer(byteCount: RecordBatchHeader.byteCount)
@@ -145,8 +146,8 @@ extension LogSegment {
         return OffsetPosition(offset: header.baseOffset, position: entry.position)
     }
 
-    /// Counts the valid leading entries below `limit`. Preallocated zeros look like an entry for position 0;
-    /// they are rejected, because the batch at position 0 never gets an entry.
+    /// Counts the valid entries at the start of the index whose offsets are below `limit`. The count stops at
+    /// preallocated zeros: they read as position 0, and a real entry never has that position.
     private func soundPrefix(of index: OffsetIndex, below limit: Offset) -> Int {
         var count = 0
         var last = OffsetPosition(offset: baseOffset - 1, position: 0)
@@ -177,7 +178,8 @@ extension LogSegment {
         return count
     }
 
-    /// Whether the first batch covers only the base offset and has timestamp 0, as an all-zero entry claims.
+    /// Whether the segment's first batch has a single offset and timestamp 0. Only then can a time index
+    /// entry that is all zeros be a real entry.
     private func beginsAtTimeZero() throws(IOError) -> Bool {
         let first = try firstHeader()
         return first?.lastOffset == baseOffset && first?.maxTimestamp.rawValue == 0
@@ -213,7 +215,7 @@ extension LogSegment {
         self.byteCount = byteCount
     }
 
-    /// Bytes that can be read: up to the damage, where there is one.
+    /// The number of readable bytes: the segment's size or, if it is damaged, the position of the damage.
     var readableByteCount: Int64 { readableByteCount(byteCount) }
 
     func readableByteCount(_ byteCount: Int64) -> Int64 { min(damage?.position ?? byteCount, byteCount) }

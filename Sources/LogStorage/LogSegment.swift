@@ -25,7 +25,8 @@ final class LogSegment {
     private(set) var hasProvisionalIndex = false
     /// The damage that recovery found in this segment, if any. Bytes after it are kept but cannot be read.
     var damage: LogDamage?
-    /// The first offset that recovery found unreadable or missing; the hole extends to the next segment.
+    /// The first offset that recovery found unreadable or missing. All later offsets of this segment are lost
+    /// too.
     var firstDamagedOffset: Offset?
     /// The byte range whose batch offsets must be checked before a read returns them; see `findFault`.
     var uncheckedBytes: Range<Int64> = 0..<0
@@ -38,7 +39,8 @@ final class LogSegment {
     var isSealed: Bool
     /// Whether the segment was read since the last call of `releaseUnused`.
     var wasRead = false
-    /// Whether the file was released while a `LogSlice` still held it, so that it may still be read.
+    /// Whether a reader (`LogSlice`) still held the file when this segment closed it, and so may still be
+    /// reading.
     private var mayBeHeld = false
 
     /// - Parameters:
@@ -58,8 +60,8 @@ final class LogSegment {
         self.jitterMilliseconds = jitterMilliseconds
     }
 
-    /// Creates the files of a new active segment, over a recycled file where one fits. The directory is not
-    /// synced.
+    /// Creates the files of a new active segment. Reuses the zeroed file of a deleted segment if a suitable
+    /// one is available. Does not sync the directory.
     static func create(
         baseOffset: Offset, place: LogPlace, configuration: LogConfiguration, now: Timestamp, jitter: Int64
     ) throws(IOError) -> LogSegment {
@@ -206,9 +208,9 @@ final class LogSegment {
 
     /// Creates empty offset and time indexes, to be filled by `noteBatch`.
     ///
-    /// - Parameter isProvisional: the offset index keeps a temporary name until `publishIndexes`. A crash
-    ///   before that leaves no offset index, so the indexes are rebuilt again. Otherwise it could leave a
-    ///   partial index, which looks like a complete one.
+    /// - Parameter isProvisional: gives the offset index a temporary name until `publishIndexes` is called. A
+    ///   crash in between then leaves no offset index, and the indexes are rebuilt again. Under its final
+    ///   name, a partly filled index would be mistaken for a complete one.
     func createIndexes(_ configuration: LogConfiguration, isProvisional: Bool = false) throws(IOError) {
         openedOffsetIndex = nil
         openedTimeIndex = nil
@@ -237,8 +239,8 @@ final class LogSegment {
         try openedOffsetIndex?.sync()
     }
 
-    /// Syncs the indexes and renames a provisional offset index to its final name. The caller must sync the
-    /// directory.
+    /// Syncs the indexes. If the offset index was rebuilt under a temporary name, gives it its final name.
+    /// The caller must sync the directory.
     func publishIndexes() throws(IOError) {
         try syncIndexes()
         guard hasProvisionalIndex else { return }
@@ -271,7 +273,7 @@ final class LogSegment {
             switch error.errno {
             case .notSupported: place.directory.noteAllocationUnsupported()
             case .noSpace, .quotaExceeded:
-                // The disk may still have enough space for this append alone.
+                // The full preallocation step does not fit on the disk. Try to allocate just this append.
                 try file.allocate(allocatedByteCount..<needed)
                 allocatedByteCount = needed
             default: throw error
@@ -300,8 +302,9 @@ final class LogSegment {
         byteCount += Int64(header.byteCount)
     }
 
-    /// Adds the time index entry, which must precede the offset index entry: recovery and truncation scan
-    /// from an offset index entry, and take the largest earlier timestamp from the time index.
+    /// Adds the largest timestamp so far to the time index. Call this before adding an offset index entry.
+    /// Recovery and truncation scan only the batches after such an entry, and rely on the time index for the
+    /// largest timestamp before it.
     /// - Returns: false if the time index has no space for the entry.
     private func noteLargestTimestamp() -> Bool {
         guard let largest = knownLargestTimestamp else { return true }
@@ -320,8 +323,8 @@ final class LogSegment {
         return age(at: timestamp, now: now) > configuration.effectiveSegmentMilliseconds - jitterMilliseconds
     }
 
-    /// Milliseconds from the first record to `timestamp`, or from creation to `now` when records carry no
-    /// time.
+    /// The segment's age in milliseconds: the time from its first batch's timestamp to `timestamp`. If either
+    /// timestamp is missing, the time from the segment's creation to `now`.
     private func age(at timestamp: Timestamp, now: Timestamp) -> Int64 {
         if let firstTimestamp, firstTimestamp.rawValue >= 0, timestamp.rawValue >= 0 {
             return timestamp.rawValue.subtractingSaturated(firstTimestamp.rawValue)
@@ -329,7 +332,7 @@ final class LogSegment {
         return now.rawValue.subtractingSaturated(createdMilliseconds)
     }
 
-    /// The largest record timestamp; read from the time index where the segment has not been scanned.
+    /// The segment's largest record timestamp. Read from the time index if it is not known yet.
     func largestTimestamp() throws(LogError) -> TimestampOffset? {
         if let knownLargestTimestamp { return knownLargestTimestamp }
         guard byteCount > 0 else { return nil }
@@ -348,8 +351,8 @@ final class LogSegment {
         isSealed = true
     }
 
-    /// Adds the last time index entry, trims the indexes and makes them durable. Where there are not enough
-    /// descriptors for that, nothing has changed: appends may go on.
+    /// Adds the last time index entry, trims the indexes and makes them durable. If this fails because no
+    /// file descriptor is available, nothing has changed and appends can continue.
     func sealIndexes() throws(IOError) {
         try transactionIndex.sync()
         try openedOffsetIndex?.holdFile()
@@ -440,7 +443,8 @@ final class LogSegment {
     /// - Returns: false if another reference to the file exists.
     private func releaseFile() -> Bool {
         guard openedFile != nil else { return true }
-        // Use an optional variable, because `guard var` would hold a second reference.
+        // Move the reference into one optional variable. `guard var` would add a second reference, and the
+        // uniqueness check would always fail.
         var file: AnyObject? = openedFile
         openedFile = nil
         return isKnownUniquelyReferenced(&file)

@@ -1,14 +1,11 @@
 internal import Base
 internal import RecordFormat
 
-/// A log start offset that is to be durable before a response is sent (DeleteRecords): otherwise the deleted
-/// records are back after a crash.
+/// A pending write of a log start offset to its checkpoint file. DeleteRecords must wait for this write
+/// before it responds, or a crash would bring the deleted records back.
 ///
-/// | step | where |
-/// | --- | --- |
-/// | `LogManager.noteLogStart` | on the log's lane, after `PartitionLog.advanceLogStart` |
-/// | `write` | on another thread, as it waits for the disk |
-/// | the response | on the lane of its connection |
+/// The thread that owns the log calls `PartitionLog.advanceLogStart`, then `LogManager.noteLogStart`, which
+/// returns this value. Another thread calls `write`, because that call waits for the disk.
 public struct LogStartWrite: Sendable {
     /// The log directory whose checkpoint file `write` replaces.
     public let directoryPath: String

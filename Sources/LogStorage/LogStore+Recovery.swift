@@ -65,8 +65,8 @@ extension LogStore {
         return recovered
     }
 
-    /// The number of logs that are recovered before they are synced together. Each keeps its directory's
-    /// descriptor open until then.
+    /// The number of logs that are recovered before all of them are synced together. It is limited because
+    /// each log holds a file descriptor until it is synced.
     private static let logsPerRound = 256
     /// The number of logs per log directory that are synced concurrently, one thread each. A disk's sync
     /// throughput grows with concurrency up to about this number.
@@ -123,7 +123,8 @@ extension LogStore {
             entries = try directory.fileSystem.contents(ofDirectory: directory.path)
         } catch {
             _ = directory.writeFailed(error)
-            // If only descriptors were lacking, each log is opened later, when its partition is needed.
+            // If the directory is still online (file descriptors ran out), its logs are opened later, on
+            // demand.
             if directory.failure == nil { opened.noteUnclean() }
             return []
         }

@@ -16,7 +16,8 @@ public struct LogStoreConfiguration: Sendable {
     public var directoryIDs: [String: DirectoryID] = [:]
     /// `dmq.disk.reserve.bytes`: appends are rejected while a volume has less free space than this.
     public var reserveByteCount: Int64 = 128 << 20
-    /// `dmq.segment.recycle.bytes`, per directory; 0 switches recycling off.
+    /// `dmq.segment.recycle.bytes`: how many bytes of deleted segment files each log directory keeps, to
+    /// reuse them for new segments. 0 turns the reuse off.
     public var recycleByteCount: Int64 = 0
     /// `num.recovery.threads.per.data.dir`.
     public var recoveryThreadsPerDirectory = 2
@@ -105,7 +106,7 @@ public final class OpenedDirectory: Sendable {
     var mayBeMarkedClean: Bool { directory.failure == nil && !isUnclean.withLock { $0 } }
 }
 
-/// The log directories of one broker: opened together, each failing on its own.
+/// All log directories of one broker. They are opened together, but one can go offline while the others work.
 public final class LogStore: Sendable {
     public let directories: [OpenedDirectory]
     public let clusterID: String
@@ -199,8 +200,8 @@ public final class LogStore: Sendable {
         }
     }
 
-    /// The marker of the last shutdown, if all directories have one with the same broker epoch. Otherwise
-    /// nil: the shutdown was unclean, or not all directories were in use.
+    /// The clean shutdown marker, if every log directory has one with the same broker epoch. Nil if the last
+    /// shutdown was unclean, or if the broker did not use all of these directories then.
     public var cleanShutdown: CleanShutdownMarker? {
         let markers = Set(directories.map(\.cleanShutdown))
         return markers.count == 1 ? markers.first ?? nil : nil
@@ -213,8 +214,9 @@ public final class LogStore: Sendable {
         return epochs.count == 1 ? epochs.first ?? nil : nil
     }
 
-    /// Stores the broker epoch in each directory for the next startup. A directory in which the write fails
-    /// goes offline: after a crash it could not prove that it holds the records acknowledged in this epoch.
+    /// Stores the broker epoch in each log directory. After a crash, the stored epoch proves that the
+    /// directory still has the records acknowledged in that epoch. So a disk error in this write takes the
+    /// directory offline.
     public func noteRegistration(brokerEpoch: Int64) {
         for opened in onlineDirectories {
             let path = LogLayout.path(opened.directory.path, LogLayout.brokerEpochFile)
@@ -296,7 +298,7 @@ private struct DirectoryOpener {
             throw .disk("\(error)")
         }
         if names.contains(LogLayout.metaProperties) { return }
-        // Hidden files such as `.lock` are harmless. An interrupted first startup leaves the temporary file.
+        // Ignore hidden files such as `.lock`, and the `meta.properties.tmp` of an interrupted first startup.
         let harmless = ["lost+found", LogLayout.metaProperties + LogLayout.temporarySuffix]
         let others = names.filter { !$0.hasPrefix(".") && !harmless.contains($0) }
         if let example = others.min() { throw .refused(.unrelatedFiles(path: path, example: example)) }

@@ -20,8 +20,8 @@ struct MappedIndex {
     static let firstBlockByteCount = 4096
     /// The most that an index grows at once, so that many half-full indexes do not hoard the disk.
     static let maximumGrowthByteCount = 1 << 20
-    /// The size of the warm section at the end of the index, as in Kafka. Lookups of recent entries search
-    /// only this section, so that they do not page in the older parts.
+    /// The size of the "warm" section at the end of the index, as in Kafka. A lookup of a recent entry
+    /// searches only this section, so that it does not load older pages from disk.
     static let warmByteCount = 8192
 
     private var place: FilePlace
@@ -109,8 +109,8 @@ struct MappedIndex {
     /// Updates the stored path after the caller has renamed the file.
     mutating func wasRenamed(to place: FilePlace) { self.place = place }
 
-    /// Opens the file until `seal` or `letGoOfFile`, so that sealing cannot fail halfway for lack of a
-    /// descriptor. Nothing has changed if this throws.
+    /// Opens the file and keeps it open until `seal` or `letGoOfFile`. Call this before sealing, so that
+    /// sealing cannot fail halfway because file descriptors have run out. Nothing has changed if this throws.
     mutating func holdFile() throws(IOError) {
         if heldFile == nil, !isSealed { heldFile = try fileSystem.open(path, .readWrite) }
     }
@@ -130,8 +130,8 @@ struct MappedIndex {
         region = entryCount == 0 ? nil : try file.map(byteCount: byteCount, access)
     }
 
-    /// The mapped bytes, which begin with the entries. Traps if nothing is mapped. Returns the region object,
-    /// because reading the bytes through this struct would copy it and retain all its references.
+    /// The memory mapping of the index file. Traps if nothing is mapped. Callers read the bytes from this
+    /// object: reading them through the struct would copy the struct, which is slow.
     @inline(__always)
     var mapping: MappedRegion {
         guard let region else { invariantFailed("bytes of the empty index \(path)") }
@@ -159,8 +159,8 @@ struct MappedIndex {
                 count = firstWarm
             }
         }
-        // The entry sought is before `low + count`, and not before `low` unless there is none. Nothing
-        // overflows: all entries lie in the mapping, which is what the loads check.
+        // The result, if there is one, lies in `low ..< low + count`. The unchecked arithmetic cannot
+        // overflow, because all indexes stay below `entryCount`.
         while count > 1 {
             let half = count / 2
             let middle = low &+ half
@@ -182,8 +182,8 @@ struct MappedIndex {
         return entryCount * entryByteCount
     }
 
-    /// Stores an entry at the position that `reserveEntry` returned. Takes a closure, because returning the
-    /// bytes would copy this struct and retain all its references.
+    /// Adds an entry at the position that `reserveEntry` returned; `store` writes its bytes. A closure is
+    /// used because returning the mutable bytes would copy this struct, which is slow.
     @inline(__always)
     mutating func append(at start: Int, _ store: (inout MutableRawSpan, Int) -> Void) {
         guard let region, !isSealed else { invariantFailed("append to the sealed or empty index \(path)") }
@@ -216,8 +216,8 @@ struct MappedIndex {
         }
     }
 
-    /// Removes the entries from `count` on and zeroes their bytes, durably with the next sync. Recovery must
-    /// not find stale entries for offsets that were reused after a truncation.
+    /// Keeps the first `count` entries and overwrites the rest with zeros, which the next sync makes durable.
+    /// The zeros keep recovery from finding old entries for offsets that are reused after a truncation.
     mutating func keepFirst(_ count: Int) {
         invariant(!isSealed, "truncation of the sealed index \(path); open it for appending")
         guard count < entryCount, let region else { return }
@@ -263,8 +263,8 @@ struct MappedIndex {
         syncedChangeCount = max(syncedChangeCount, synced.changeCount)
     }
 
-    /// Whether the entries can be read. False if the process had no memory mapping left when sealing the
-    /// index.
+    /// Whether the entries can be read. False if `seal` could not map the file again because the process had
+    /// reached its limit of memory mappings.
     var isReadable: Bool { entryCount == 0 || region != nil }
 
     /// Trims the file to its entries, syncs it and maps it read-only. Nothing changes if no descriptor is

@@ -99,20 +99,21 @@ public final class OffsetIndex {
     /// Whether the file had size zero when it was opened, without even preallocated space.
     var wasEmpty: Bool { core.openedByteCount == 0 }
 
-    /// Opens the file for the seal that follows; see `MappedIndex.holdFile`.
+    /// Opens the file ahead of `seal`, so that sealing cannot fail because file descriptors have run out.
     func holdFile() throws(IOError) { try core.holdFile() }
 
     func letGoOfFile() { core.letGoOfFile() }
 
-    /// The path of its file.
+    /// The path of the index file.
     public var path: String { core.path }
     public var entryCount: Int { core.entryCount }
-    /// Size of the entries; the file is longer until `seal`.
+    /// The total size of the entries in bytes. The file is longer than this until `seal` trims it.
     public var byteCount: Int { core.byteCount }
     /// Whether the index has reached `maximumByteCount`, so that the segment must be rolled.
     public var isFull: Bool { core.isFull }
     public var isSealed: Bool { core.isSealed }
-    /// False if no memory mapping was available when the index was sealed; it must then be reopened.
+    /// False if the file could not be memory-mapped again when the index was sealed. It must then be
+    /// reopened.
     var isReadable: Bool { core.isReadable }
     /// The I/O error, other than a lack of space, that kept the index from growing; `sync` and `seal` throw
     /// it.
@@ -135,8 +136,8 @@ public final class OffsetIndex {
             position: Int64(Self.position(bytes, start)))
     }
 
-    // Fields are read as unsigned, so that even a damaged index has an order; `damage` rejects values above
-    // `Int32.max`.
+    // Reads an entry's relative offset. It is read as unsigned, so that a damaged value cannot be negative.
+    // `damage` reports values above `Int32.max`.
     @inline(__always)
     private static func relativeOffset(_ bytes: borrowing RawSpan, _ start: Int) -> UInt32 {
         UInt32(
@@ -177,10 +178,10 @@ public final class OffsetIndex {
         }
     }
 
-    /// Adds an entry behind the last one. On return it is in mapped memory.
-    /// - Returns: false when the entry was skipped: the index is full, the disk has no room for the index's
-    ///   next block, the fields do not hold the values, or the entry does not come after the last one. An
-    ///   index is sparse: a skipped entry only lengthens the scan after a lookup.
+    /// Adds an entry after the last one, without syncing it.
+    /// - Returns: false if the entry was skipped: the index or the disk is full, a value does not fit in 32
+    ///   bits, or the entry does not come after the last one. Skipping is safe, because the index is sparse:
+    ///   a lookup then only has to scan more of the log.
     @discardableResult
     public func append(_ offset: Offset, at position: Int64) -> Bool {
         guard offset >= baseOffset,

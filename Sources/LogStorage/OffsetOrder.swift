@@ -18,7 +18,8 @@ struct OffsetOrder {
     private(set) var expectedOffset: Offset
     /// The segment's end offset; nil if unknown.
     private let endOffset: Offset?
-    /// Set if the previous batch follows a gap: its position, and its end offset if there were no gap.
+    /// Set if the previous batch came after an offset gap, so that its base offset may be damaged. Holds that
+    /// batch's position, and the end offset that it would have without the gap.
     private var unconfirmed: (position: Int64, earliestEnd: Offset)?
 
     init(from offset: Offset, to endOffset: Offset?) {
@@ -26,7 +27,8 @@ struct OffsetOrder {
         self.endOffset = endOffset
     }
 
-    /// Whether the last batch follows a gap, so that only the next batch can confirm its base offset.
+    /// Whether the last checked batch came after an offset gap. Its base offset may then be damaged, and only
+    /// checking the next batch can show that.
     var needsNextBatch: Bool { unconfirmed != nil }
 
     /// Checks the next batch of the segment.

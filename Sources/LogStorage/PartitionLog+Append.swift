@@ -8,7 +8,7 @@ public struct LogAppendResult: Sendable {
     public let firstOffset: Offset
     /// Offset of the last record.
     public let lastOffset: Offset
-    /// The time stamped on the records, `none` with CreateTime.
+    /// The timestamp that the broker gave the records; `none` if the topic uses CreateTime.
     public let logAppendTime: Timestamp
     /// True if the batch is a retry that is already in the log; the offsets are the original ones (KIP-98).
     public let isDuplicate: Bool
@@ -16,9 +16,11 @@ public struct LogAppendResult: Sendable {
 
 /// Options of an append: transaction verification, marker version and sync delay.
 public struct AppendOptions: Sendable {
-    /// Whether a batch that opens a transaction needs verification by the coordinator, and the proof of it.
+    /// Whether the transaction coordinator must have confirmed a batch that opens a transaction (KIP-890). If
+    /// so, this also holds the token of that confirmation.
     public let verification: TransactionVerification.Requirement
-    /// The transaction version of a marker: see `ProducerStates.checkMarker`.
+    /// For a transaction marker, the transaction protocol version (KIP-890); see
+    /// `ProducerStates.checkMarker`.
     public let markerVersion: Int16
     /// Whether the append's sync may be delayed to share it with later appends; see `LogLane.mayDelaySyncs`.
     public let mayDelaySync: Bool
@@ -115,12 +117,13 @@ extension PartitionLog {
             isDuplicate: false)
     }
 
-    /// Appends record batches as the leader sent them, offsets and epochs included. Batches that exceed one
-    /// segment are split over several; if the disk fills up, only the first ones may be appended.
+    /// Appends record batches exactly as the leader sent them, with their offsets and epochs. If they do not
+    /// fit into one segment, they are spread over several. If the disk fills up, only the first batches may
+    /// be appended.
     ///
     /// - Parameters:
     ///   - leaderEpoch: the current leader epoch; batches of a later epoch are rejected.
-    ///   - leaderHighWatermark: see `inheritPurge`.
+    ///   - leaderHighWatermark: only used if the batches have offset gaps; see `inheritPurge`.
     /// - Returns: the log end offset.
     public func appendAsFollower(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch? = nil, leaderHighWatermark: Offset = .zero,
@@ -281,8 +284,9 @@ extension PartitionLog {
     /// Validates the records of a client's batch as `dmq.record.validation` requires; returns their time
     /// range.
     ///
-    /// Retention and timestamp lookups use the largest timestamp, which some clients omit from the header or
-    /// get wrong. It is taken from the records if they are parsed, which an implausible header forces.
+    /// Some clients put no largest timestamp, or a wrong one, into the batch header, but retention and
+    /// timestamp lookups need it. So it is taken from the records whenever they are parsed. With CreateTime
+    /// they are always parsed if the header's value is missing or below the base timestamp.
     private func checkRecords(
         _ header: RecordBatchHeader, at start: Int, of batches: BufferSlice
     ) throws(LogError) -> RecordTimes {
@@ -376,13 +380,14 @@ extension PartitionLog {
     // MARK: Pass two: the batches are added to the log
 
     /// Rolls the segment if the append does not fit, and preallocates disk space for it. Also throws if
-    /// earlier queued appends are lost during the roll, because this append was validated against them.
+    /// earlier appends fail to be written during the roll, because the new append was validated as following
+    /// them.
     private func makeRoom(
         for byteCount: Int, lastOffset: Offset, timestamp: Timestamp, now: Timestamp
     ) throws(LogError) {
         let endOffset = logEndOffset
         var active = segments.active
-        // A roll that a full disk interrupted has sealed the segment already.
+        // The active segment is already sealed if an earlier roll failed halfway on a full disk.
         if active.isSealed
             || active.mustRoll(
                 before: byteCount, lastOffset: lastOffset, timestamp: timestamp, now: now, configuration)
@@ -437,7 +442,7 @@ extension PartitionLog {
     func roll(now: Timestamp) throws(LogError) {
         do {
             try commit.drainWrites()
-            // Queued appends were just lost, and the truncation that undoes their state is still pending.
+            // A write has just failed, and the log is not yet truncated to remove the lost appends.
             if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
             let old = segments.active
             guard old.byteCount > 0 else { return }
@@ -465,7 +470,8 @@ extension PartitionLog {
             return segment
         } catch {
             guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
-            // Remove the partial segment: after a truncation, this offset could lie inside another segment.
+            // Remove the half-created files. After a truncation their base offset could lie inside another
+            // segment, and recovery would take them for a segment of the log.
             for kind in LogFileKind.allCases where kind != .producerSnapshot {
                 try SegmentSwap.removeIfPresent(place.filePath(kind, logEndOffset), place.fileSystem)
             }

@@ -19,17 +19,17 @@ struct CleaningState {
     mutating func noteTruncation(to offset: Offset) { firstDirtyOffset = min(firstDirtyOffset, offset) }
 }
 
-// A compaction round has three stages: it is planned on the log's lane, runs on any thread (`CleaningRound`),
-// and is committed on the lane, one group of segments at a time. The commit is rejected if the segments have
-// changed in between.
+// Compaction of a log. The lane (thread) that owns the log plans a round, and a background thread writes the
+// compacted segments (`CleaningRound`). The lane then swaps them in, one at a time. A swap is rejected if the
+// segments to replace have changed since the plan was made.
 extension PartitionLog {
-    /// The offset at which the next compaction round begins, as stored in the cleaner offset checkpoint. A
-    /// stale checkpoint only repeats work, but it must never be too high (see `restoreFirstDirtyOffset`).
+    /// The offset at which the next compaction begins; it is stored in `cleaner-offset-checkpoint`. A value
+    /// that is too low only repeats work. A value that is too high would leave records uncompacted.
     public var firstDirtyOffset: Offset { max(cleaning.firstDirtyOffset, logStartOffset) }
 
-    /// Restores the checkpointed cleaner offset right after opening. An offset above the checkpointed
-    /// recovery point is ignored: compaction stays below that point, so the log must have been truncated
-    /// since.
+    /// Sets the offset up to which the log is compacted, from its checkpoint, right after the log is opened.
+    /// A value above the checkpointed recovery point is ignored. Compaction never passes the recovery point,
+    /// so such a value dates from before a truncation.
     public func restoreFirstDirtyOffset(_ offset: Offset) {
         cleaning.restore(offset <= min(checkpointedRecoveryPoint, logEndOffset) ? offset : .zero)
     }
@@ -48,8 +48,8 @@ extension PartitionLog {
     /// - Parameter afterCheckpoint: measures as if the current recovery point were already checkpointed.
     public func cleanability(afterCheckpoint: Bool = false) throws(LogError) -> Cleanability? {
         try checkUsable()
-        // Finish a pending truncation first: compaction keeps each producer's last batch, so producer state
-        // must not be ahead of the log.
+        // Finish an interrupted truncation first. Compaction uses the producer state to keep each producer's
+        // last batch, so that state must not include batches that the truncation removes.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
             cleaning.uncleanableReason == nil, copyInProgress == nil
@@ -85,8 +85,9 @@ extension PartitionLog {
         return segment.firstTimestamp?.rawValue
     }
 
-    /// Begins a round over what `cleanability` described. It ends with `finishCleaning` or `endCleaning`; a
-    /// truncation, `close` or `abandon` in between cancels it.
+    /// Begins a compaction round over the segments that `cleanability` covers, and returns its inputs. The
+    /// caller ends the round with `finishCleaning` or `endCleaning`. Truncating or closing the log cancels
+    /// it.
     public func planCleaning(_ cleanability: Cleanability) throws(LogError) -> CleanerPlan {
         try checkUsable()
         invariant(cleaning.cancellation == nil, "a second round for \(partition)")
@@ -119,11 +120,13 @@ extension PartitionLog {
 
     // MARK: Committing
 
-    /// Replaces the source segments with their compacted segment, durably. Existing slices stay readable.
+    /// Durably replaces old segments with the compacted segment made from them. Reads in progress can
+    /// continue.
     ///
     /// Blocks for a few syncs of the directory.
-    /// - Returns: false if the source segments have changed since planning, or purging is now deferred. The
-    ///   caller must then end the round.
+    /// - Returns: false if the old segments have changed since planning, or if the new segment lacks
+    ///   tombstones or markers that must now be kept (`mayPurge`). The caller must then end the compaction
+    ///   round.
     public func commit(_ group: CleanedGroup, of plan: CleanerPlan) throws(LogError) -> Bool {
         try checkUsable()
         guard let range = range(of: group, plan), group.purgedEndOffset == nil || mayPurge, try isWhole(group)
@@ -131,8 +134,8 @@ extension PartitionLog {
             CleanedSegmentWriter.discard(group.baseOffset, plan)
             return false
         }
-        // Sync the transaction markers that the round relied on first: a crash must not lose a marker after
-        // records were removed because of it.
+        // Compaction removed records because of transaction markers below this high watermark. Sync those
+        // markers first, so that a crash cannot lose them.
         if syncedEndOffset < min(plan.highWatermark, logEndOffset) { try syncNow() }
         let names: any OpenDirectory
         do { names = try place.openDirectory() } catch { throw directory.writeFailed(error) }
@@ -151,7 +154,8 @@ extension PartitionLog {
             try SegmentSwap.complete(
                 group.baseOffset, covered: group.sources.dropFirst().map(\.baseOffset), in: place, names)
         } catch {
-            // A committed swap cannot be undone, because recovery would complete it: fail the directory.
+            // Recovery would complete this swap, so it cannot be undone. Take the log directory offline
+            // instead.
             throw directory.fail(error)
         }
         let segment = LogSegment(
@@ -163,7 +167,8 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably raises `purgedEndOffset` if the group drops tombstones or markers. Must precede the swap.
+    /// Durably raises `purgedEndOffset` if compaction removed tombstones or transaction markers from the new
+    /// segment `group`. Must be called before that segment replaces the old ones.
     private func notePurge(of group: CleanedGroup, _ plan: CleanerPlan) throws(LogError) {
         guard let offset = group.purgedEndOffset else { return }
         do {
@@ -175,8 +180,8 @@ extension PartitionLog {
         purgeCount += 1
     }
 
-    /// The indexes of a group's source segments in `segments`; nil if they changed or the round was
-    /// cancelled.
+    /// The range in `segments` of the segments that the compacted segment `group` replaces. Nil if they have
+    /// changed or compaction was cancelled.
     private func range(of group: CleanedGroup, _ plan: CleanerPlan) -> Range<Int>? {
         guard cleaning.cancellation === plan.cancellation, !plan.cancellation.isCancelled,
             place.path == plan.path,
@@ -205,8 +210,9 @@ extension PartitionLog {
         }
     }
 
-    /// Removes producer snapshots below `offset`: one could list a transaction as open whose marker
-    /// compaction removes. The removal becomes durable with the first step of the swap.
+    /// Removes the producer snapshots below `offset`, before a compacted segment is swapped in. Such a
+    /// snapshot could list a transaction as open although compaction has removed its marker. The swap syncs
+    /// the removal.
     private func removeSnapshots(before offset: Offset) throws(LogError) {
         cutCount += 1
         do {
@@ -217,7 +223,7 @@ extension PartitionLog {
         }
     }
 
-    /// Ends a compaction round after all its groups were committed, and advances `firstDirtyOffset`.
+    /// Ends a compaction round after all its new segments were swapped in, and advances `firstDirtyOffset`.
     public func finishCleaning(_ plan: CleanerPlan, _ summary: CleaningSummary) {
         guard cleaning.cancellation === plan.cancellation else { return }
         cleaning.cancellation = nil
@@ -234,8 +240,8 @@ extension PartitionLog {
             ])
     }
 
-    /// Ends a compaction round that failed or was cancelled. Committed groups stay; a later round redoes the
-    /// rest.
+    /// Ends a compaction round that failed or was cancelled. Segments that were already swapped in stay; a
+    /// later round compacts the rest.
     public func endCleaning(_ plan: CleanerPlan, because error: CleaningError) {
         guard cleaning.cancellation === plan.cancellation else { return }
         cleaning.cancellation = nil
@@ -248,7 +254,8 @@ extension PartitionLog {
             [LogField("partition", partition), LogField("path", place.path), LogField("reason", error)])
     }
 
-    /// Cancels the running compaction round: it stops at its next check, and its commits are rejected.
+    /// Cancels the running compaction. Its thread stops soon, and its unfinished segments are never swapped
+    /// in.
     func cancelCleaning() {
         cleaning.cancellation?.cancel()
         cleaning.cancellation = nil

@@ -6,9 +6,11 @@ public struct NextDeletion: Sendable, Equatable {
     /// The offset after the segment's last record.
     public let endOffset: Offset
     public let byteCount: Int64
-    /// Largest record timestamp, or when the file was last written where records carry no time.
+    /// The segment's largest record timestamp. If its records have none, the time when its file was last
+    /// written.
     public let newestMilliseconds: Int64
-    /// The time at which all its records have exceeded `retention.ms`; nil if they never do.
+    /// The time at which all records of the segment will have exceeded `retention.ms`; nil if they never
+    /// will.
     public let milliseconds: Int64?
     /// The bytes that can be appended before `retention.bytes` deletes the segment; nil if unlimited.
     public let remainingByteCount: Int64?

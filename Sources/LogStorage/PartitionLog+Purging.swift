@@ -1,12 +1,12 @@
-// Compaction *purges* a tombstone or a transaction marker when it removes it because `delete.retention.ms`
-// has passed. A replica that has the older records and misses the purged one would keep a deleted key, or an
-// open transaction, for good. The log therefore remembers up to where it may lack such records, and a leader
-// has followers that end below that offset copy the log again
+// Compaction *purges* (removes) a tombstone or a transaction marker once `delete.retention.ms` has passed. A
+// follower that has the older records but has not yet fetched the purged one would keep a deleted key, or an
+// open transaction, forever. So the log stores the *purged end offset*, below which such records may be
+// missing. The leader makes a follower whose log ends below that offset copy the whole log again
 // (docs/decisions/0032-a-follower-behind-a-purge-copies-the-log-again.md).
 //
-// `.dmq_purgedoffset` in the log's directory holds that offset: a decimal number and a line feed. It is
-// durable before the log lacks anything. Without a valid file the cleaner offset counts, because Kafka and
-// earlier releases may have purged anything below it.
+// The file `.dmq_purgedoffset` in the log's directory holds that offset: a decimal number and a line feed.
+// The file is synced before any record is purged. If it is missing or invalid, the offset up to which the log
+// is compacted is used instead, because Kafka and earlier dmq releases may have purged anything below that.
 
 internal import Base
 internal import RecordFormat
@@ -30,15 +30,17 @@ extension PartitionLog {
         purgedEndOffset = offset
     }
 
-    /// Lowers `purgedEndOffset` to the log end offset. Needed when the records that follow may come from
-    /// another leader: after an unclean election, the higher offset would not be a committed one.
+    /// Lowers `purgedEndOffset` (below which compaction may have removed tombstones) to at most the log end
+    /// offset. Needed when the next records may come from another leader: after an unclean election, the
+    /// offsets above the log end can hold different records.
     public func limitPurgedEndOffset() throws(LogError) {
         try setPurgedEndOffset(min(purgedEndOffset, logEndOffset))
     }
 
-    /// Called before a follower appends batches with missing offsets below `gapEnd`. It cannot tell what the
-    /// leader's compaction removed there, so it assumes a purge. Raising the offset to the leader's high
-    /// watermark saves a write for each further gap.
+    /// Raises `purgedEndOffset` before a follower appends batches that have offset gaps below `gapEnd`. The
+    /// follower cannot tell what the leader's compaction removed in the gaps, so it assumes that tombstones
+    /// were removed. The offset is raised at least to the leader's high watermark, so that later gaps need no
+    /// further file write.
     func inheritPurge(gapEnd: Offset, leaderHighWatermark: Offset) throws(LogError) {
         guard gapEnd > purgedEndOffset, configuration.cleanupPolicy.contains(.compact) else { return }
         try setPurgedEndOffset(max(gapEnd, leaderHighWatermark))
@@ -46,8 +48,8 @@ extension PartitionLog {
 }
 
 extension LogRecovery {
-    /// Reads the log's purged end offset, or falls back to the cleaner offset. A missing file costs no
-    /// syscall.
+    /// Reads the offset below which compaction may have removed tombstones and markers. If its file is
+    /// missing or invalid, returns the offset up to which the log is compacted.
     func readPurgedEndOffset() throws(StateFileError) -> Offset {
         let assumed = min(opening.cleanerOffset ?? .zero, log.logEndOffset)
         guard entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) else { return assumed }

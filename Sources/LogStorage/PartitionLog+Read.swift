@@ -41,10 +41,10 @@ extension PartitionLog {
         segment === segments.active ? commit.pendingPosition : segment.readableByteCount
     }
 
-    /// Finds the slice for a read from `offset` up to `upperBound`.
-    /// - Parameter passesEmptyBatch: skips the empty batch that ends a compacted segment if it would be the
-    ///   whole result and more follows. librdkafka takes such a response as a sign of a fetch size that is
-    ///   too small, and gives up after a few.
+    /// Finds the file range of the batches to return for a read from `offset` up to `upperBound`.
+    /// - Parameter passesEmptyBatch: if the result would be only the empty batch at the end of a compacted
+    ///   segment, continues in the next segment. librdkafka concludes from a response without records that
+    ///   its fetch size is too small, and gives up after a few of them.
     private func slice(
         from offset: Offset, to upperBound: Offset, maximumByteCount: Int, passesEmptyBatch: Bool
     ) throws(LogError) -> LogSlice? {
@@ -63,7 +63,7 @@ extension PartitionLog {
                 return try slice(
                     ofSegment: index, from: offset, start, end: end, maximumByteCount: maximumByteCount)
             }
-            // No batch was found, which can also mean that damage has lowered a base offset.
+            // No batch was found. Check whether that is because a damaged header has too low a base offset.
             if let fault = try fault(inSegment: index, from: offset, upTo: end) {
                 throw fault.error(path: segment.filePath)
             }
@@ -144,7 +144,8 @@ extension PartitionLog {
             byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset)
     }
 
-    /// The first damaged header that a read from `offset` up to the byte `limit` depends on.
+    /// Checks the batch headers that a read from `offset` up to the file position `limit` passes. Returns the
+    /// first damaged one, or nil.
     private func fault(
         inSegment index: Int, from offset: Offset, upTo limit: Int64
     ) throws(LogError) -> OffsetOrder.Fault? {
@@ -154,15 +155,16 @@ extension PartitionLog {
             from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer)
     }
 
-    /// The last batch boundary at or below position `target`, and the offset there. Includes at least one
-    /// batch.
+    /// Finds where a read ends: the last batch boundary at or below the file position `target`, and the
+    /// offset of the batch that begins there. The read includes at least one batch, even if that batch
+    /// exceeds `target`.
     private func boundary(
         inSegment index: Int, from start: LocatedBatch, notAbove target: Int64, end: Int64
     ) throws(LogError) -> (position: Int64, nextOffset: Offset) {
         let segment = segments[index]
         // Everything fits. At the end of a segment or of the log, the next offset is known without a scan.
         if target >= end, let nextOffset = offsetAfter(end, inSegment: index) { return (end, nextOffset) }
-        // The batch at the index entry may already exceed the target; the slice then ends before that batch.
+        // Scan from the last index entry before `target`. If that entry's batch does not fit, end before it.
         let entry = try segment.offsetIndex().floor(position: min(target, end - 1))
         var boundary = max(start.position, entry?.position ?? 0)
         var scanner = try segment.scanner(from: boundary, to: end, buffer: lane.scanBuffer)
@@ -180,7 +182,8 @@ extension PartitionLog {
         return (boundary, nextOffset)
     }
 
-    /// The offset at `position` if that is the end of the segment's written bytes; nil otherwise.
+    /// If `position` is the end of the segment's written bytes, returns the segment's end offset; otherwise
+    /// nil.
     private func offsetAfter(_ position: Int64, inSegment index: Int) -> Offset? {
         if index < segments.count - 1 {
             return position == segments[index].byteCount ? segments[index + 1].baseOffset : nil
@@ -232,7 +235,8 @@ extension PartitionLog {
     }
 
     private func search(_ segment: LogSegment, for timestamp: Timestamp) throws -> TimestampOffset? {
-        // An index entry names the first batch to reach its timestamp, so all earlier batches are too old.
+        // Start at the last time index entry below `timestamp`: all batches before it have smaller
+        // timestamps.
         let from =
             try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
             .offset
@@ -272,7 +276,8 @@ extension PartitionLog {
                 }
             }
             guard let best else { return nil }
-            // An index entry names the batch's last offset; the record itself may be an earlier one.
+            // `best` has the last offset of a batch. Search for the record in that batch that has the
+            // timestamp.
             return try search(best.segment, for: best.largest.timestamp) ?? best.largest
         } catch {
             throw LogError(reading: error)

@@ -11,8 +11,9 @@ public struct RecoveryPoint: Sendable, Equatable {
 extension PartitionLog {
     // MARK: Producer state
 
-    /// Writes a producer snapshot at `offset`, the log end. Recovery detects a torn snapshot and rebuilds it
-    /// from the log, so `sync` is only needed if a checkpoint will rely on it.
+    /// Writes a snapshot of the producer state at `offset`, which must be the log end offset. Pass `sync`
+    /// only if a checkpoint will rely on the snapshot. Otherwise recovery detects a partly written one and
+    /// replays the log.
     func writeProducerSnapshot(at offset: Offset, sync: Bool) throws(IOError) {
         guard snapshotOffset != offset else { return }
         invariant(
@@ -27,8 +28,9 @@ extension PartitionLog {
         noteSnapshot(at: offset)
     }
 
-    /// Records a new producer snapshot and marks the previous one for removal, because each checkpoint adds
-    /// one. Snapshots at segment base offsets are kept for truncations.
+    /// Records that a producer snapshot was written at `offset`. Marks the previous snapshot for removal, so
+    /// that snapshots do not pile up. A snapshot at a segment's base offset is kept, because truncations need
+    /// it.
     func noteSnapshot(at offset: Offset) {
         if let old = snapshotOffset, old < offset, let index = segments.floorIndex(old),
             segments[index].baseOffset != old
@@ -58,7 +60,7 @@ extension PartitionLog {
             if snapshotOffset == name.baseOffset { snapshotOffset = nil }
             removed = true
         }
-        // These offsets will be reused: a crash must not bring back snapshots of the old batches.
+        // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
         if removed { try names.sync() }
     }
 
@@ -66,8 +68,8 @@ extension PartitionLog {
     func rebuildProducers(upTo endOffset: Offset) throws(LogError) {
         let builder = ProducerStateBuilder(
             place: place, context: lane.scanContext, configuration: configuration, logger: logger)
-        // Replay from the checkpointed log start if it is lower: a crash reverts the log start to it, and
-        // recovery then relies on a snapshot of this state.
+        // Replay from the log start offset on disk if that is lower than the one in memory. After a crash the
+        // log starts there again, and a snapshot of the state built here must then cover those records too.
         let built = try builder.build(
             segments: segments, logStartOffset: min(logStartOffset, checkpointedLogStartOffset),
             endOffset: endOffset)
@@ -79,8 +81,8 @@ extension PartitionLog {
     /// Forgets producers that have been silent for longer than `producer.id.expiration.ms`.
     public func removeExpiredProducers() { producers.removeExpired(now: lane.now) }
 
-    /// Begins the verification that a batch needs to open a transaction; nil if the transaction is already
-    /// open in this log. See `ProducerStates.beginVerification`.
+    /// Starts verifying with the transaction coordinator that the producer may open a transaction in this log
+    /// (KIP-890). Returns the token to append the batch with; nil if the transaction is already open.
     public func beginVerification(
         of producerID: ProducerID, epoch: ProducerEpoch, sequence: SequenceNumber, supportsEpochBump: Bool
     ) -> TransactionVerification? {
@@ -94,8 +96,9 @@ extension PartitionLog {
 
     // MARK: Leader epochs
 
-    /// Starts leader epoch `epoch` at `startOffset`, by default the log end offset. The entry is written to
-    /// disk before the recovery point passes it; until then recovery finds the epoch in the batches.
+    /// Records that leader epoch `epoch` starts at `startOffset`, by default the log end offset. The epoch
+    /// file is not written until a checkpoint's recovery point passes that offset. Before that, recovery can
+    /// read the epoch from the batch headers.
     public func assignLeaderEpoch(_ epoch: LeaderEpoch, startOffset: Offset? = nil) throws(LogError) {
         try checkUsable()
         leaderEpochs.assign(epoch, startOffset ?? logEndOffset)
@@ -116,9 +119,9 @@ extension PartitionLog {
 
     // MARK: Checkpoints
 
-    /// Syncs the indexes, producer snapshot and leader epochs that recovery needs below the recovery point,
-    /// and returns the offsets to checkpoint. Does not wait for appends: the recovery point covers those
-    /// synced so far.
+    /// Prepares a checkpoint of this log and returns the offsets to write. Syncs the indexes, the producer
+    /// snapshot and the leader epochs, because recovery does not rebuild them below the recovery point. Does
+    /// not wait for unsynced appends: they stay above the recovery point.
     public func prepareCheckpoint() throws(LogError) -> RecoveryPoint {
         try prepareCheckpoint(syncedUpTo: nil)
     }

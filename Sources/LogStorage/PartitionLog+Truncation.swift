@@ -11,8 +11,9 @@ extension PartitionLog {
     /// Durably removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
     ///
-    /// The log then ends after its last remaining batch, which may be below `offset`: a batch that contains
-    /// `offset` is removed whole, and a trailing gap from compaction or damage would not survive a restart.
+    /// The log then ends right after its last remaining batch, which may be below `offset`. That happens if
+    /// `offset` lies inside a batch, which is removed whole, or in an offset gap left by compaction or
+    /// damage.
     /// - Returns: the new log end offset.
     @discardableResult
     public func truncate(to offset: Offset) throws(LogError) -> Offset {
@@ -26,13 +27,13 @@ extension PartitionLog {
             throw directory.writeFailed(error)
         }
         guard offset < logEndOffset else {
-            // A leader that was replaced before it appended anything left the start of its epoch here, which
-            // the next leader does not know.
+            // No record has to go, but remove an epoch that starts at the log end. Its leader was replaced
+            // before it appended anything, so the new leader does not know that epoch.
             leaderEpochs.truncateFromEnd(logEndOffset)
             return logEndOffset
         }
         let endOffset = try cut(at: offset).endOffset
-        // The log start offset may lie inside the removed batch or gap; then no record is left.
+        // If the remaining batches end below the log start offset, no readable record is left.
         let leavesNothing = endOffset < logStartOffset
         try recoveryPointKeeper?.lowerRecoveryPoint(
             of: self, to: leavesNothing ? .zero : endOffset)
@@ -62,7 +63,8 @@ extension PartitionLog {
     private func cut(at offset: Offset) throws(LogError) -> Cut {
         let index = segments.floorIndex(offset) ?? 0
         let segment = segments[index]
-        // Appends lost by a failed write begin at the end of the written bytes, and cannot be scanned.
+        // After a failed write, cut at the end of the written bytes. The lost batches are not in the file, so
+        // a scan could not find them.
         if offset == writtenEndOffset, segment === segments.active {
             return Cut(segmentIndex: index, position: commit.pendingPosition, endOffset: offset)
         }
@@ -124,8 +126,8 @@ extension PartitionLog {
         leaderEpochs.truncateFromEnd(endOffset)
         try removeSnapshots(above: endOffset)
         try rebuildProducers(upTo: endOffset)
-        // Write the epochs now: offsets are reused, maybe in the same epoch, and recovery must not see old
-        // ones.
+        // Write the epoch file now: the removed offsets will be reused, so recovery must not find their
+        // epochs.
         if leaderEpochs.isDirty { try writeLeaderEpochs() }
     }
 
@@ -135,8 +137,8 @@ extension PartitionLog {
         try checkChangeable()
         do {
             try commit.drain()
-            // Reset the recovery point first: after a crash with no segment left, the log restarts at its
-            // checkpointed start offset.
+            // Reset the checkpointed recovery point first. A crash may leave no segment; the log then
+            // restarts at its checkpointed start offset, which may be below the old recovery point.
             try recoveryPointKeeper?.lowerRecoveryPoint(of: self, to: .zero)
             try startAnew(at: offset)
         } catch {
@@ -153,8 +155,8 @@ extension PartitionLog {
         readPositions.removeAll()
         cancelCleaning()
         copyInProgress?.noteTruncation(to: .zero)
-        // Checkpoint a higher log start first. After a crash with no segment left, the log restarts there,
-        // and must not reuse offsets that were already assigned.
+        // If the log start offset rises, write its checkpoint first. A crash may leave no segment; the log
+        // then restarts at the checkpointed offset, and must not assign old offsets again.
         if offset > checkpointedLogStartOffset { try writeLogStart(offset) }
         // Delete producer snapshots first: after a crash, none may describe batches that are gone.
         try removeSnapshots(above: Offset(-1))

@@ -43,7 +43,8 @@ extension PartitionLog {
         let end = min(lastStableOffset, writtenEndOffset)
         let start = max(offset, logStartOffset)
         guard start < end, var index = segments.floorIndex(start) else { return .none }
-        // A producer with a coordinator epoch has written a transaction marker, which consumers do not see.
+        // Offsets and visible records differ if the log is compacted or has transaction markers. A producer
+        // has a coordinator epoch only if a marker was written for it.
         let hasGaps =
             configuration.cleanupPolicy.contains(.compact)
             || producers.entries.contains { $0.coordinatorEpoch >= 0 }

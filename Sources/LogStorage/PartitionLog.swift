@@ -2,7 +2,8 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// Receives the progress of a log, on its lane. One call may report several appends.
+/// Is notified when a log's appends are written, synced or lost. Called on the lane (thread) that owns the
+/// log. One call may cover several appends.
 public protocol PartitionLogObserver: AnyObject {
     /// `writtenEndOffset` or `syncedEndOffset` grew, or retention moved `logStartOffset`.
     func logAdvanced(_ log: PartitionLog)
@@ -14,7 +15,8 @@ public protocol PartitionLogObserver: AnyObject {
 }
 
 extension PartitionLogObserver {
-    /// False by default: only the leader of a replicated partition needs to defer purging.
+    /// False by default. Only the leader of a replicated partition must keep expired tombstones, for its
+    /// followers.
     public var defersPurging: Bool { false }
 }
 
@@ -28,16 +30,17 @@ public protocol RecoveryPointKeeper: AnyObject {
 
 /// The durable, ordered log of one partition, and the main entry point of the storage engine.
 ///
-/// Owned by one lane; every call comes from the lane's thread. Offsets of a log, each at most the next:
+/// Every call must come from the lane (event-loop thread) that owns the log. The log's offsets are ordered:
 ///
 ///     logStartOffset <= recovery point (syncedEndOffset) <= writtenEndOffset <= logEndOffset
 ///
-/// and the high watermark, which the owner moves, somewhere between start and end. An append is *queued* when
-/// the call returns, *written* (readers see it) after the lane's `flush`, *synced* when the observer has been
-/// told so.
+/// The high watermark lies between the log start and the log end; the log's owner advances it.
 ///
-/// Reads, truncations and deletions may come between an append and its completion; a slice stays readable
-/// whatever happens to the log.
+/// An append is *queued* when the call returns. It is *written*, and visible to reads, after `LogLane.flush`.
+/// It is *synced* when `syncedEndOffset` passes it; the observer is then notified.
+///
+/// Reads, truncations and deletions are allowed while appends are in flight. The result of a read
+/// (`LogSlice`) keeps its file open, whatever happens to the log afterwards.
 public final class PartitionLog {
     public let partition: TopicPartition
     public internal(set) var configuration: LogConfiguration
@@ -68,28 +71,29 @@ public final class PartitionLog {
     /// The damage that recovery found in the log and left in place.
     public internal(set) var damage: [LogDamage] = []
     var isClosed = false
-    /// Set while a new log's files are not yet durable; `settle` syncs them before the first change.
+    /// Set while the log is new and its files are not yet synced. They are synced before the log's first
+    /// change.
     var birth: PendingLogCreation?
     /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched: Bool
     /// The target offset of an unfinished truncation, for example one that a full disk has interrupted.
     var cutTarget: Offset?
-    /// The new start offset of an unfinished full truncation. Reads fail until disk space allows finishing
-    /// it.
+    /// The offset at which the log restarts, while a truncation of the whole log is unfinished because the
+    /// disk is full. Reads fail until that truncation is finished.
     var startTarget: Offset?
-    /// The monotonic time of the oldest append that `flush.ms` has not yet requested a sync for. Only tracked
-    /// if `flush.ms` is set.
+    /// The monotonic time of the oldest append that still waits for the sync that `flush.ms` requires. Nil if
+    /// there is none or `flush.ms` is not set.
     private var unsyncedSinceMilliseconds: UInt64?
     /// Caches the file positions where recent reads ended, so that sequential reads need no index lookup.
     var readPositions = ReadPositions()
 
-    /// A lower bound of the recovery point checkpointed on disk. Compaction stays below it, because recovery
-    /// would mistake a gap above it for a lost tail.
+    /// The recovery point in the checkpoint file is at least this offset. Compaction stays below it. Above
+    /// the recovery point, recovery would mistake the offset gaps that compaction leaves for lost records.
     public internal(set) var checkpointedRecoveryPoint: Offset
-    /// A lower bound of the log start offset checkpointed on disk. Records below it never return after a
-    /// crash.
+    /// The log start offset in the checkpoint file is at least this offset. So records below it stay deleted
+    /// after a crash.
     var checkpointedLogStartOffset: Offset
-    /// A lower bound of the log start offset that the next checkpoint will write.
+    /// The next write of the checkpoint file will store a log start offset of at least this value.
     var notedLogStartOffset: Offset
     /// The log's compaction state: the first dirty offset and the running round.
     var cleaning = CleaningState()
@@ -98,8 +102,8 @@ public final class PartitionLog {
     /// The offset below which compaction may have removed expired tombstones or transaction markers; see
     /// PartitionLog+Purging.swift.
     public internal(set) var purgedEndOffset: Offset
-    /// The number of compacted segments, since the log was opened, that dropped expired tombstones or
-    /// markers.
+    /// The number of times since the log was opened that compaction has removed expired tombstones or
+    /// transaction markers from a segment.
     public internal(set) var purgeCount = 0
 
     /// The first offset that readers may ask for.
@@ -179,8 +183,8 @@ public final class PartitionLog {
     public func noteCheckpointed(_ point: RecoveryPoint) throws(LogError) {
         checkpointedRecoveryPoint = point.recoveryPoint
         checkpointedLogStartOffset = point.logStartOffset
-        // Drop old epochs only now: a crash reverts the log start to the checkpoint, and the epochs from
-        // there on must still be known.
+        // Drop the leader epochs below the log start offset now that this offset is on disk. Before that, a
+        // crash would have restored the old log start offset, whose epochs are still needed.
         if leaderEpochs.truncateFromStart(point.logStartOffset) { try writeLeaderEpochs() }
         do { try removeSupersededSnapshots() } catch { throw directory.writeFailed(error) }
     }
@@ -195,8 +199,8 @@ public final class PartitionLog {
     }
 
     private func finishInterrupted() throws(LogError) {
-        // Requests in flight must complete first, and this thread may not wait for them: a later call
-        // retries.
+        // The truncation must wait for I/O in flight, but only the thread that owns the I/O queue may wait.
+        // On another thread, fail for now; a later call tries again.
         if lane.isQueueAway && !commit.isIdle { throw .noSpace(path: directory.path) }
         do {
             if !commit.hasFailed { try commit.drain() }
@@ -253,8 +257,8 @@ public final class PartitionLog {
         commit.requestSync()
     }
 
-    /// Blocks until all appends so far are durable, except those that observers add meanwhile. Throws if an
-    /// append was lost because the disk is full.
+    /// Blocks until all appends made before this call are durable. Throws if an append was lost because the
+    /// disk is full. Appends that the observer makes during this call may remain unsynced.
     public func syncNow() throws(LogError) {
         try checkChangeable()
         let lossesBefore = lossCount
@@ -262,8 +266,8 @@ public final class PartitionLog {
         guard lossCount == lossesBefore else { throw .noSpace(path: directory.path) }
     }
 
-    /// Blocks until all appends that were not lost are durable. Throws if the truncation after lost appends
-    /// is still pending.
+    /// Blocks until all appends that remain in the log are durable. Throws if a failed write has lost appends
+    /// and the log could not yet be truncated to remove them.
     func drainAndSync() throws(LogError) {
         do {
             commit.requestSync()
@@ -329,7 +333,8 @@ public struct LogDamage: Sendable, Equatable {
     public let reason: String
 }
 
-/// Where recent reads ended. A few entries serve a few sequential readers of one log.
+/// A small cache of the offsets and file positions at which recent reads ended. A sequential reader finds the
+/// start of its next read here without an index lookup.
 struct ReadPositions {
     private var entries: InlineArray<4, Entry> = InlineArray(repeating: Entry())
     private var next = 0
@@ -350,8 +355,8 @@ struct ReadPositions {
         return nil
     }
 
-    /// Caches that a batch with base offset at least `offset` begins at `position`. Replaces the entry for
-    /// `previous`, where this read began, or else the oldest entry.
+    /// Caches that a read from `offset` starts at the file position `position`. Overwrites the entry for the
+    /// offset `previous`, where the same reader's last read began, or else the oldest entry.
     mutating func note(
         _ offset: Offset, position: Int64, inSegment baseOffset: Offset, after previous: Offset
     ) {

@@ -3,8 +3,8 @@ public import RecordFormat
 /// A dictionary keyed by partition with a deterministic iteration order. The order of a Swift dictionary
 /// differs from run to run, so simulations could not be replayed.
 public struct PartitionTable<Value>: Sequence {
-    // Not private, so that the table is specialized for its values in other modules too: it is used for each
-    // batch.
+    // The index of each partition's entry. It is not private, so that the compiler can inline lookups into
+    // other modules; they happen for every batch.
     @usableFromInline var places: [TopicPartition: Int] = [:]
     @usableFromInline var entries: [(key: TopicPartition, value: Value)] = []
 

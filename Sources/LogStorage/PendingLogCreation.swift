@@ -4,14 +4,14 @@ internal import SystemIO
 
 /// The state of a new log that has never held a record and whose files are not yet durable.
 ///
-/// One request may create thousands of partitions, most of which get their first record much later, so their
-/// files are not synced before that. A crash may lose any of the files; startup then recreates the log from
-/// the cluster metadata. Every change to the log first calls `PartitionLog.settle`, which makes the log's
-/// directory, its file names and its topic ID durable.
+/// One request may create thousands of partitions, and syncing them all would be slow. So a log's files are
+/// only synced before its first change, by `PartitionLog.settle`. A crash before that may lose any of the
+/// files; startup then recreates the log from the cluster metadata.
 struct PendingLogCreation {
     /// The topic ID in the unsynced `partition.metadata`; nil if that file was not written.
     var topicID: TopicID?
-    /// The sequence number of the log's directory, to pass to `LogDirectory.syncChildren`.
+    /// The number that `LogDirectory.createChild` gave the log's directory. `LogDirectory.syncChildren` needs
+    /// it to make that directory durable.
     let number: Int
 
     /// Whether `names` lists only files of a new, empty log. Some of those files may be missing.

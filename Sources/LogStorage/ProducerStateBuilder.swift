@@ -118,7 +118,7 @@ struct ProducerStateBuilder {
         while true {
             let position = scanner.position
             guard let header = try scanner.next(), header.baseOffset < endOffset else { break }
-            // A log may start inside a batch.
+            // Compare the last offset, because `from` may lie inside a batch.
             guard header.lastOffset >= from else { continue }
             guard header.hasProducerID, header.attributes.isControl else {
                 producers.update(header)
@@ -143,7 +143,8 @@ struct ProducerStateBuilder {
 }
 
 extension ProducerStates {
-    /// Accounts for a commit or abort marker that is in the log; an abort goes into the transaction index.
+    /// Applies a commit or abort marker to the producer state. Adds an aborted transaction to
+    /// `transactionIndex`.
     mutating func takeMarker(
         _ marker: TransactionMarker, _ header: RecordBatchHeader, transactionIndex: TransactionIndex?
     ) throws(IOError) {

@@ -24,10 +24,10 @@ struct RecoveredLog {
     var checkpointedLogStartOffset = Offset.zero
 }
 
-/// A log that was recovered and waits for its lane. Handed from the thread that recovered it to that of the
-/// lane.
+/// A recovered log that is not yet in use. The thread that recovered it passes it to the lane (thread) that
+/// will own the log.
 public struct RecoveredPartition: @unchecked Sendable {
-    // @unchecked: the creating thread keeps no reference, and exactly one lane adopts the value.
+    // @unchecked: the creating thread keeps no reference, and exactly one other thread takes the value over.
     public let opening: LogOpening
     public let directory: LogDirectory
     let place: LogPlace
@@ -44,8 +44,8 @@ public struct RecoveredPartition: @unchecked Sendable {
         do { try contents.syncs.perform() } catch { throw directory.writeFailed(error) }
     }
 
-    /// Writes the topic ID to `partition.metadata`. Durable on return, or, for a log that has never held a
-    /// record, with its first append.
+    /// Writes the topic ID to `partition.metadata` and syncs it. For a log that has never held a record, the
+    /// sync is postponed until the first append.
     mutating func write(_ topicID: TopicID) throws {
         guard contents.birth == nil else {
             contents.birth?.topicID = topicID
@@ -90,7 +90,7 @@ extension PartitionLog {
         }
     }
 
-    /// Binds a recovered log to its lane: the second step of opening it.
+    /// Opens a recovered log for use on `lane`, the thread that will own it.
     public convenience init(_ recovered: RecoveredPartition, lane: LogLane) throws(LogError) {
         try self.init(
             partition: recovered.opening.partition, configuration: recovered.opening.configuration,

@@ -3,8 +3,8 @@ internal import SystemIO
 /// The syncs that must follow a log's recovery before the log is used. They cover the files that recovery
 /// changed and those that a killed process left unsynced.
 ///
-/// Their order does not matter, so many logs can be synced in parallel. After a crash in between, recovery
-/// starts from the same recovery point, rescans the records above it and rebuilds their indexes.
+/// The syncs may run in any order, so many logs can be synced in parallel. A crash before they finish is
+/// harmless: the next recovery starts from the same recovery point and repeats the work.
 struct RecoverySyncs {
     private var files: [any File] = []
     private var indexed: LogSegment?

@@ -3,19 +3,19 @@ internal import RecordFormat
 // The rules of recovery, as three tables that the code evaluates. A test checks that exactly one row applies
 // to each combination of facts.
 //
-// What a crash can leave, and why the rows are safe:
+// The rules follow from what a crash can leave on disk:
 //
-// - An append's batch, its index entries and the producer snapshot may reach the disk in any order: whole,
-//   torn at sector boundaries, or not at all. So everything at or above the recovery point is checked again.
-//   Everything below it was synced before the recovery point was checkpointed.
-// - Blocks are allocated ahead of the log's end (zeros), and a new segment may be a recycled file (old
-//   batches, all with offsets below the segment's base offset): both end the log, neither is damage.
-// - Compaction writes `.cleaned` files, makes them durable, renames them to `.swap`, removes what they
-//   replace and renames them to their final names. A `.cleaned` file is unfinished work. A `.swap` log is
-//   finished and takes the place of its sources; those that are left are still right, only not compacted, and
-//   are removed when the swap covers them.
-// - Deletion renames files to `.deleted` (the log file first) before it removes them; a segment whose log
-//   file is gone is deleted, whatever else is left of it.
+// - A batch, its index entries and the producer snapshot may reach the disk in any order. Each may be whole,
+//   partly written or missing. So recovery checks everything at or above the recovery point. Everything below
+//   it was synced before the recovery point was checkpointed.
+// - A segment file may continue after its last batch, with preallocated zeros or with old batches of a reused
+//   file (their offsets are below the segment's base offset). Both mark the end of the log and are not
+//   damage.
+// - Compaction writes and syncs `.cleaned` files, renames them to `.swap`, removes the old segments, and
+//   gives the new files their final names. So recovery discards a `.cleaned` file as unfinished. A `.swap`
+//   log file is complete, and recovery removes the old segments that it covers.
+// - Deleting a segment first renames its files to `.deleted`, beginning with the log file. So a segment
+//   without a log file counts as deleted, even if its indexes remain.
 
 /// The action that recovery takes for a file in a partition directory.
 enum FileAction: Equatable, Sendable {
@@ -88,7 +88,8 @@ enum SegmentRecovery {
     enum Extent: CaseIterable, Hashable, Sendable {
         /// The segment ends below the recovery point.
         case below
-        /// The segment ends at the recovery point, which may have been checkpointed before the roll.
+        /// The segment ends exactly at the recovery point. Its batches are synced, but its final size may not
+        /// be.
         case ending
         /// The segment begins below the recovery point and may end above it.
         case across
@@ -169,19 +170,21 @@ enum TailRecovery {
         case last
         /// The next segment begins exactly at the offset where the scan stopped.
         case complete
-        /// A gap precedes the next segment, and this segment has gaps that compaction may explain: the scan
-        /// stopped below the recovery point, the next segment begins at or below the cleaner offset, or the
-        /// log has no checkpoint. Only Kafka's compaction leaves a gap before the next segment.
+        /// There is an offset gap before the next segment, and compaction can explain it. (Only Kafka's
+        /// compaction leaves such a gap.) This requires that the segment has other gaps too, and that one of
+        /// these holds: the scan stopped below the recovery point, the log is compacted up to the next
+        /// segment, or the log has no checkpoint entry.
         case compacted
-        /// A gap precedes the next segment that compaction does not explain: the segment's tail is lost. Gaps
-        /// inside the segment prove nothing, because a follower copies them from its leader.
+        /// There is an offset gap before the next segment that compaction does not explain: the segment's
+        /// last records are lost. Other gaps in the segment are no proof of compaction here, because a
+        /// follower also copies gaps from its leader.
         case short
     }
 
     struct Facts: Hashable, Sendable {
         let end: End
         let reach: Reach
-        /// Batches below the recovery point are still missing where the scan stopped.
+        /// Whether the scan stopped below the recovery point, so that batches that were synced are missing.
         let isBelowRecoveryPoint: Bool
     }
 

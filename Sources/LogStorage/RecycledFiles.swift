@@ -3,10 +3,12 @@ internal import SystemIO
 
 /// A pool of files from deleted segments, reused for new segments.
 ///
-/// Their blocks are allocated and written and their pages often still cached, which halves the cost of a sync
-/// and doubles the append rate. Each file is durably overwritten with zeros before reuse: its old bytes must
-/// never be parsed as records, and a client may have embedded whole batches in record values. Zeroing costs
-/// as much disk bandwidth as the records did, but does not block the lane.
+/// A reused file already has its disk blocks, and often its cached pages. That halves the cost of a sync and
+/// doubles the append rate.
+///
+/// Each file is overwritten with zeros and synced before reuse. Otherwise recovery could parse old bytes as
+/// records, for example a batch that a client embedded in a record value. Zeroing costs as much disk
+/// bandwidth as the records did, but runs on a background thread.
 ///
 /// Pooled files are named `recycled-<number>` in the log directory. Startup removes any that are left.
 public final class RecycledFiles: @unchecked Sendable {

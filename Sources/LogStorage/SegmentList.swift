@@ -10,8 +10,7 @@ struct SegmentList {
     var first: LogSegment? { all.first }
 
     var active: LogSegment {
-        // Not `all.last`, which allocates in debug builds, where tests also check that appends do not
-        // allocate.
+        // Avoid `all.last`: it allocates in debug builds, and tests check that appends do not allocate.
         invariant(!all.isEmpty, "a log without a segment")
         return all[all.count - 1]
     }

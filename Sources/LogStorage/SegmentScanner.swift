@@ -76,7 +76,7 @@ struct SegmentScanner {
         }
     }
 
-    /// Makes sure that the window holds `byteCount` bytes from `position` on.
+    /// Makes sure that the buffer holds `byteCount` bytes of the file from `position` on.
     private mutating func fill(atLeast byteCount: Int64) throws(IOError) {
         let have = windowStart + Int64(windowByteCount) - position
         if position >= windowStart, have >= byteCount { return }
@@ -94,7 +94,7 @@ struct SegmentScanner {
         let end = position + Int64(header.byteCount)
         let batchStart = position
         while at < end {
-            // A batch larger than the window is checksummed piece by piece.
+            // A batch larger than the buffer is read and checksummed piece by piece.
             if at >= windowStart + Int64(windowByteCount) || at < windowStart {
                 windowStart = at
                 windowByteCount = try file.read(
@@ -115,8 +115,8 @@ struct SegmentScanner {
 
     private func hexadecimal(_ value: UInt32) -> String { "0x" + String(value, radix: 16) }
 
-    /// Whether the bytes of the next batch header are all zero. A torn batch that begins with zeros is
-    /// treated like preallocated space.
+    /// Whether the bytes of the next batch header are all zero. Recovery treats such a header as preallocated
+    /// space, even if it belongs to a partly written batch.
     private mutating func endsInZeros() throws(IOError) -> Bool {
         let end = min(windowByteCount, Int(position - windowStart) + RecordBatchHeader.byteCount)
         let bytes = buffer.bytes(Int(position - windowStart)..<end)

@@ -15,7 +15,8 @@ internal import SystemIO
 /// A compacted segment always has all three indexes, even an empty transaction index. So if a `.swap` index
 /// is missing in step 4, it was already renamed before a crash.
 enum SegmentSwap {
-    /// Commits a swap by renaming the `.cleaned` files to `.swap`, the log file last (steps 2 and 3).
+    /// Commits the replacement of old segments by a compacted one: renames its `.cleaned` files to `.swap`,
+    /// the log file last. After that, recovery completes the replacement if the broker crashes.
     ///
     /// - Parameter names: the log's directory, opened beforehand so that no sync fails for lack of a
     ///   descriptor.
@@ -34,7 +35,8 @@ enum SegmentSwap {
         try names.sync()
     }
 
-    /// Removes the files of an uncommitted swap. If that fails, recovery removes them.
+    /// Removes the files of a compacted segment whose swap was not committed. If that fails, recovery removes
+    /// them.
     static func withdraw(_ baseOffset: Offset, in place: LogPlace) {
         for kind in indexKinds + [.log] {
             try? removeIfPresent(place.filePath(kind, baseOffset, suffix: .cleaned), place.fileSystem)
@@ -43,7 +45,8 @@ enum SegmentSwap {
         }
     }
 
-    /// Finishes a committed swap: removes the source segments and renames the `.swap` files (steps 4 and 5).
+    /// Finishes replacing old segments by a compacted one: removes the old (source) segments and gives the
+    /// `.swap` files their final names.
     ///
     /// - Parameter covered: the base offsets of the source segments other than the first.
     static func complete(

@@ -1,14 +1,14 @@
 internal import Base
 
-/// Tracks the syncs of active segments that one lane has in flight in one log directory.
+/// Tracks the syncs of active segments that one lane (thread) has in flight in one log directory.
 ///
-/// A disk performs several concurrent syncs almost as fast as one, and a sync's CPU cost does not depend on
-/// its size. So postponed syncs (`LogLane.holdsSyncs`) start together once the previous ones have finished;
-/// by then more appends share them.
+/// A disk performs several concurrent syncs almost as fast as one, and a large sync costs no more CPU than a
+/// small one. So a lane may postpone new syncs (`LogLane.holdsSyncs`) until those in flight have finished,
+/// and then start them together. Each sync then covers more appends.
 final class SyncWave {
     let directory: LogDirectory
     private let timeSource: any TimeSource
-    /// A one-row histogram of sync durations, including the syncs of rolled segments.
+    /// A histogram of how long syncs took, including the final sync of each rolled segment.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
     /// The number of active-segment syncs in flight.
     var count = 0

@@ -99,20 +99,22 @@ public final class TimeIndex {
     /// Whether the file had size zero when it was opened, without even preallocated space.
     var wasEmpty: Bool { core.openedByteCount == 0 }
 
-    /// Opens the file for the seal that follows; see `MappedIndex.holdFile`.
+    /// Opens the file ahead of `seal`, so that sealing cannot fail because file descriptors have run out.
     func holdFile() throws(IOError) { try core.holdFile() }
 
     func letGoOfFile() { core.letGoOfFile() }
 
-    /// The path of its file.
+    /// The path of the index file.
     public var path: String { core.path }
     public var entryCount: Int { core.entryCount }
-    /// Size of the entries; the file is longer until `seal`.
+    /// The total size of the entries in bytes. The file is longer than this until `seal` trims it.
     public var byteCount: Int { core.byteCount }
-    /// Whether the segment must be rolled, because only the entry reserved for sealing is still free.
+    /// Whether the index is full, so that the segment must be rolled. One slot is kept free for the final
+    /// entry, which stores the segment's largest timestamp.
     public var isFull: Bool { core.entryCount >= core.maximumEntryCount - 1 }
     public var isSealed: Bool { core.isSealed }
-    /// False if no memory mapping was available when the index was sealed; it must then be reopened.
+    /// False if the file could not be memory-mapped again when the index was sealed. It must then be
+    /// reopened.
     var isReadable: Bool { core.isReadable }
     /// The I/O error, other than a lack of space, that kept the index from growing; `sync` and `seal` throw
     /// it.
@@ -140,7 +142,8 @@ public final class TimeIndex {
         Int64(bigEndian: bytes.unsafeLoadUnaligned(fromByteOffset: start + Field.timestamp, as: Int64.self))
     }
 
-    // Read as unsigned, so that even a damaged index has an order; `damage` rejects values above `Int32.max`.
+    // Reads an entry's relative offset. It is read as unsigned, so that a damaged value cannot be negative.
+    // `damage` reports values above `Int32.max`.
     @inline(__always)
     private static func relativeOffset(_ bytes: borrowing RawSpan, _ start: Int) -> UInt32 {
         UInt32(
@@ -195,10 +198,11 @@ public final class TimeIndex {
         return true
     }
 
-    /// Adds the segment's largest timestamp as the final entry; `seal` must follow.
+    /// Adds the segment's largest timestamp as the final entry. Call `seal` next. Without this entry, the
+    /// sealed index would not show the segment's largest timestamp.
     ///
-    /// Space for it is only reserved once the index has an entry, so an empty index may throw `noSpace`.
-    /// Sealed without this entry, the segment would seem to have no timestamps.
+    /// May throw `noSpace` if the index is empty, because disk space for the final entry is only reserved
+    /// together with the first entry.
     func appendLast(_ largest: TimestampOffset) throws(IOError) {
         try core.holdFile()
         guard !append(largest.timestamp, largest.offset, force: true) else { return }

@@ -50,7 +50,7 @@ public final class TransactionIndex {
         static let end = lastStableOffset + 8
     }
 
-    /// Size of an entry: 34.
+    /// The size of an entry in bytes: 34.
     public static let entryByteCount = Field.end
     static let currentVersion: Int16 = 0
     /// The largest index file, more than a 2 GiB segment can need: an aborted transaction takes at least 150
@@ -88,8 +88,8 @@ public final class TransactionIndex {
     private var state: State
     /// Whether the file was created and its directory has not been synced since.
     private var directoryNeedsSync = false
-    /// The number of changes so far, and how many of them are durable. Starts at 1, because existing content
-    /// may be unsynced after a crash.
+    /// The number of changes to the index so far. Starts at 1, so that the first `sync` is not skipped: a
+    /// killed process may have left unsynced entries in the file.
     private var changeCount = 1
     private var syncedChangeCount = 0
 
@@ -231,7 +231,8 @@ public final class TransactionIndex {
         Int64(bigEndian: bytes.unsafeLoadUnaligned(fromByteOffset: position, as: Int64.self))
     }
 
-    /// The number of entries with a last offset below `offset`; `entryCount` has loaded them.
+    /// The number of entries whose last offset is below `offset`. The caller must have loaded the file by
+    /// calling `entryCount`.
     private func countBelow(_ offset: Offset, of entryCount: Int) -> Int {
         var low = 0
         var high = entryCount
@@ -270,7 +271,8 @@ public final class TransactionIndex {
             try? open.file.truncate(to: position)
             throw error
         }
-        // Drop the reference in `state` first, so that the append does not copy the array.
+        // Clear `state` first, so that `open` holds the only reference to the array and appending does not
+        // copy it.
         state = .absent
         open.entries.append(transaction)
         state = .appending(open)

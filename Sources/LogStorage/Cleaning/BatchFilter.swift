@@ -1,24 +1,23 @@
 internal import Base
 internal import RecordFormat
 
-/// Decides which records of a batch survive compaction, and rewrites the batch if it changes.
+/// Decides which records of a batch survive compaction, and rewrites the batch if it changes. The offset map
+/// holds the latest offset of each key below `endOffset`.
 ///
-///     record                                                      stays
-///     in a batch that ends below the log's start                  no: it was deleted
-///     from the map's end on                                       yes: a later round looks at it
-///     without a key                                               no: nothing could ever replace it
-///     with a later record of its key in the map                   no
-///     a tombstone in a batch whose delete horizon has passed      no
-///     of an aborted transaction                                   no
-///     any other                                                   yes
+/// Compaction removes:
+///
+/// - all records of a batch that ends below the log start offset;
+/// - the records of aborted transactions;
+/// - records below `endOffset` that have no key, or whose key has a later offset in the offset map;
+/// - tombstones below `endOffset` whose batch's delete horizon (the time from which they may go) has passed.
 ///
 /// A batch that keeps a tombstone and has no delete horizon gets one, `delete.retention.ms` from now
-/// (KIP-534). This requires the offset map to cover the whole batch, because only then are the values that
-/// the tombstone deletes gone.
+/// (KIP-534). This happens only if the whole batch lies below `endOffset`, because only then has compaction
+/// removed the older values of the tombstone's key.
 struct BatchFilter: ~Copyable {
     private let map: OffsetMap
     private let hasher: KeyHasher
-    /// The end of the offset range, from the first dirty offset on, whose keys are in the offset map.
+    /// The offset map holds the keys of all records from the first uncompacted offset up to this offset.
     private let endOffset: Offset
     /// The durable log start offset. Batches that end below it were deleted and are dropped.
     private let deletedEndOffset: Offset
@@ -60,8 +59,8 @@ struct BatchFilter: ~Copyable {
         case replaced(RecordBatchHeader, [UInt8])
     }
 
-    /// The result of filtering a batch. `aborted` is set for an abort marker that still needs its index
-    /// entry.
+    /// The result of filtering a batch. `aborted` is set if the batch is an abort marker whose transaction
+    /// must be added to the new segment's transaction index.
     struct Result {
         var outcome: Outcome
         var aborted: AbortedTransaction?
@@ -84,20 +83,23 @@ struct BatchFilter: ~Copyable {
             : try filterData(header, batch, mustStay: mustStay)
     }
 
-    /// Whether the batch is its producer's last data batch or, without one, a marker of its epoch. Such a
-    /// batch stays, so that idempotence still works after producer state is rebuilt from the log.
+    /// Whether the batch is the last data batch of its producer. For a producer without data batches, a
+    /// transaction marker of its current epoch counts instead. Compaction keeps such a batch, so that the
+    /// producer's state can still be rebuilt from the log.
     private func isLastOfProducer(_ header: RecordBatchHeader) -> Bool {
         guard header.hasProducerID, let producer = producers[header.producerID] else { return false }
         if let lastDataOffset = producer.lastDataOffset { return header.lastOffset == lastDataOffset }
         return header.attributes.isControl && header.producerEpoch == producer.producerEpoch
     }
 
-    /// Whether the batch's tombstones or marker may be purged. The base timestamp holds the delete horizon.
+    /// Whether the batch's delete horizon has passed, so that its tombstones or its transaction marker may be
+    /// removed. The header stores the delete horizon in place of the base timestamp (KIP-534).
     private func horizonHasPassed(_ header: RecordBatchHeader) -> Bool {
         mayPurge && header.attributes.hasDeleteHorizon && header.baseTimestamp <= now
     }
 
-    /// The offset after the last tombstone or marker that was purged since the previous call.
+    /// Returns the offset after the last tombstone or transaction marker that was removed since the previous
+    /// call.
     mutating func takePurgedEndOffset() -> Offset? { purgedEndOffset.take() }
 
     // MARK: Control batches
@@ -105,7 +107,8 @@ struct BatchFilter: ~Copyable {
     private mutating func filterControl(
         _ header: RecordBatchHeader, _ batch: RawSpan, mustStay: Bool
     ) throws(BatchFilterError) -> Result {
-        // Kafka empties control batches that it keeps only for their offset; they need no delete horizon.
+        // Kafka's compaction can leave a control batch without records. It is dropped unless its offset is
+        // needed.
         if header.recordCount == 0 { return Result(outcome: mustStay ? .kept : .dropped) }
         guard let marker = TransactionMarker(inBatch: batch, header: header) else {
             return Result(outcome: .kept, keptRecordCount: Int(header.recordCount))
@@ -188,7 +191,7 @@ struct BatchFilter: ~Copyable {
         _ header: RecordBatchHeader, _ batch: RawSpan, mustStay: Bool
     ) throws(BatchFilterError) -> Result {
         guard mustStay else { return Result(outcome: .dropped) }
-        // Clear the delete horizon: it says when records may be removed, and this batch has none left.
+        // Clear the delete horizon (the time from which tombstones may be removed): no records are left.
         var header = header
         let attributes = header.attributes
         header.attributes = BatchAttributes(

@@ -12,7 +12,7 @@ struct BatchReader: ~Copyable {
     private(set) var batchPosition: Int64 = 0
     let byteCount: Int64
     private let gate: CleaningGate
-    /// Grows to hold the largest batch.
+    /// The read buffer. It grows to hold the largest batch.
     private var buffer: IOBuffer
     private var windowStart: Int64 = 0
     private var windowByteCount = 0
@@ -36,7 +36,8 @@ struct BatchReader: ~Copyable {
         buffer = IOBuffer(byteCount: max(bufferByteCount, RecordBatchHeader.byteCount))
     }
 
-    /// Converts a read error. In a cancelled round it counts as cancellation: the log may have been deleted.
+    /// Converts a read error to a `CleaningError`. If compaction was cancelled, the result is `cancelled`,
+    /// because the read may have failed only because the log was deleted.
     static func failure(_ error: IOError, _ gate: CleaningGate) -> CleaningError {
         gate.cancellation.isCancelled ? .cancelled : .log(LogError(reading: error))
     }
@@ -79,7 +80,7 @@ struct BatchReader: ~Copyable {
             .corrupt(path: path, position: batchRange.isEmpty ? position : batchPosition, reason: "\(error)"))
     }
 
-    /// Reads until the window holds `wanted` bytes from `position` on, or the rest of the segment.
+    /// Fills the buffer with at least `wanted` bytes from `position` on, or with the rest of the segment.
     private mutating func fill(_ wanted: Int) throws(CleaningError) {
         batchRange = 0..<0
         let needed = Int(min(Int64(wanted), byteCount - position))

@@ -1,13 +1,14 @@
 internal import Base
 public import RecordFormat
 
-/// The clean and dirty parts of a log, which decide when it is compacted. Computed from segment metadata.
+/// How much of a log is already compacted ("clean") and how much is not ("dirty"). These sizes decide when
+/// the log is compacted. They are computed from segment metadata.
 ///
-///     log start ......... first dirty offset ......... end offset ......... log end
-///               clean                        dirty                not yet
+/// - The clean part runs from the log start offset to `firstDirtyOffset`. No key occurs twice in it.
+/// - The dirty part runs from `firstDirtyOffset` to `endOffset`. The next compaction handles it.
+/// - The records from `endOffset` on may not be compacted yet.
 ///
-/// In the clean part no key occurs twice, as of the last round. The dirty part is still to be compacted. The
-/// end offset is a segment's base offset, because only whole segments are compacted.
+/// `endOffset` is always the base offset of a segment, because only whole segments are compacted.
 public struct Cleanability: Sendable, Equatable {
     public let firstDirtyOffset: Offset
     public let endOffset: Offset
@@ -51,8 +52,8 @@ public struct Cleanability: Sendable, Equatable {
 
     /// - Parameters:
     ///   - segments: the sealed segments, oldest first.
-    ///   - bound: nothing from here on may be compacted: the smallest of the last stable offset (which the
-    ///     high watermark bounds) and the recovery point on disk.
+    ///   - bound: the offset from which on nothing may be compacted. It is the smaller of the last stable
+    ///     offset and the checkpointed recovery point.
     init(
         _ segments: [Segment], firstDirtyOffset: Offset, bound: Offset, now: Timestamp,
         configuration: LogConfiguration

@@ -2,9 +2,10 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Writes a compacted segment as `.cleaned` files: log, offset index, time index and transaction index. The
-/// transaction index is written even if empty, so that after an interrupted swap a missing `.swap` index
-/// always means "already renamed".
+/// Writes a compacted segment as four `.cleaned` files: log, offset index, time index and transaction index.
+///
+/// The transaction index is written even if it is empty. If a crash interrupts the renaming of these files,
+/// recovery can then be sure that a missing index file has already been renamed.
 struct CleanedSegmentWriter: ~Copyable {
     private let plan: CleanerPlan
     private let baseOffset: Offset
@@ -64,8 +65,9 @@ struct CleanedSegmentWriter: ~Copyable {
         self.buffer = buffer
     }
 
-    /// Converts a write error. A full disk is temporary, and a missing file in a cancelled round means that
-    /// the log was deleted or moved. Other errors take the directory offline, even in a cancelled round.
+    /// Converts a write error to a `CleaningError`. A full disk is a temporary error. A missing file after
+    /// compaction was cancelled only means that the log was deleted or moved. Other errors take the log
+    /// directory offline, even if compaction was cancelled.
     private static func failure(_ error: IOError, _ plan: CleanerPlan) -> CleaningError {
         if error.errno == .noSuchFile && plan.cancellation.isCancelled { return .cancelled }
         if error.errno.meansNoSpace { return .log(.noSpace(path: plan.directory.path)) }
@@ -105,7 +107,7 @@ struct CleanedSegmentWriter: ~Copyable {
         byteCountSinceIndexEntry += header.byteCount
     }
 
-    /// Adds an aborted transaction whose marker was just appended.
+    /// Adds an aborted transaction to the new transaction index. Call it after appending the abort marker.
     func append(_ transaction: AbortedTransaction) throws(CleaningError) {
         do {
             try transactionIndex.append(transaction)
@@ -126,7 +128,8 @@ struct CleanedSegmentWriter: ~Copyable {
         bufferedByteCount = 0
     }
 
-    /// On return all files are whole and synced; their names become durable with `SegmentSwap.decide`.
+    /// Completes and syncs all files of the new segment. Their directory is synced later, by
+    /// `SegmentSwap.decide`.
     mutating func finish() throws(CleaningError) {
         try flush()
         do {

@@ -8,19 +8,19 @@ struct CleanerSource: Sendable {
     /// The base offset of the segment after it.
     let nextBaseOffset: Offset
     let byteCount: Int64
-    /// When the file was last written, for segments whose records carry no time.
+    /// The time at which the segment file was last written. Used if its records have no timestamps.
     let createdMilliseconds: Int64
 }
 
-/// A producer that is still in the producer state. Compaction keeps its last batch or, if it has none, a
-/// marker of its epoch.
+/// A producer that the log still tracks. Compaction keeps the producer's last data batch. If the producer has
+/// none, compaction keeps a transaction marker with the producer's epoch.
 struct ActiveProducer: Sendable {
     let lastDataOffset: Offset?
     let producerEpoch: ProducerEpoch
 }
 
-/// The inputs of a compaction round, captured on the log's lane. They are copies, so that the round can run
-/// on any thread while the lane keeps appending, rolling and reading.
+/// The inputs of a compaction round. They are copied on the lane (thread) that owns the log, so that
+/// compaction can run on another thread while the log is appended to and read.
 public struct CleanerPlan: Sendable {
     public let partition: TopicPartition
     public let cleanability: Cleanability
@@ -30,9 +30,10 @@ public struct CleanerPlan: Sendable {
     let configuration: LogConfiguration
     /// The segments to compact, from the log's first segment to the last cleanable one.
     let sources: [CleanerSource]
-    /// The durable log start offset. Records below it are dropped, as their transaction state may be lost.
+    /// The log start offset that is stored on disk. Compaction drops the records below it, because it may no
+    /// longer be known whether their transactions were aborted.
     let deletedEndOffset: Offset
-    /// The aborted transactions with records or a marker in the sources.
+    /// The aborted transactions that have records or a marker in the segments to compact.
     let abortedTransactions: [AbortedTransaction]
     let producers: [ProducerID: ActiveProducer]
     let now: Timestamp
@@ -46,8 +47,9 @@ public struct CleanerPlan: Sendable {
         LogLayout.path(path, LogLayout.fileName(kind, baseOffset, suffix: suffix))
     }
 
-    /// Divides the sources that begin before `endOffset` into groups, each to become one segment: neighbours
-    /// that fit `segment.bytes`, `segment.index.bytes` and the 32 bits that an index has for an offset.
+    /// Divides the source segments that begin before `endOffset` into groups of neighbours. Compaction merges
+    /// each group into one segment. So a group must fit `segment.bytes` and `segment.index.bytes`, and its
+    /// offsets must fit the 32-bit relative offsets of an index.
     ///
     /// - Parameter indexByteCount: returns the size of the larger of a source's two indexes.
     /// - Returns: ranges of indexes into `sources`.
@@ -79,17 +81,19 @@ public struct CleanerPlan: Sendable {
     }
 }
 
-/// A compacted segment, written and synced as `.cleaned` files, that waits to take the place of its sources.
+/// A compacted segment that is written and synced as `.cleaned` files. It has not yet replaced the segments
+/// that it was made from (its sources).
 public struct CleanedGroup: Sendable {
     let baseOffset: Offset
-    /// The base offset of the segment after the last source. The last batch ends right before it, unless the
-    /// sources already had a gap there.
+    /// The base offset of the segment that follows the replaced segments. The compacted segment ends exactly
+    /// there, unless the replaced segments already ended with an offset gap.
     let nextBaseOffset: Offset
-    /// The segments that this one replaces. The first has the same base offset.
+    /// The segments that the compacted segment replaces. The first of them has the same base offset as it.
     let sources: [CleanerSource]
     let byteCount: Int64
     let largestTimestamp: TimestampOffset?
-    /// The offset after the last tombstone or marker that was purged; nil if none was.
+    /// The offset after the last tombstone or transaction marker that compaction removed; nil if it removed
+    /// none.
     let purgedEndOffset: Offset?
 }
 

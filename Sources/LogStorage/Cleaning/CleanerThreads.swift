@@ -2,18 +2,19 @@ public import Base
 internal import RecordFormat
 public import SystemIO
 
-/// A `LogCleaner` with threads of its own.
+/// A `LogCleaner` together with the background threads that run its compactions.
 ///
-/// Lanes call `LogManager.compact(with: threads.cleaner, lane:)`. Call `stop` before releasing the last
-/// reference.
+/// Each lane (a thread that owns logs) passes `cleaner` to `LogManager.compact`. Call `stop` before releasing
+/// the last reference.
 public final class CleanerThreads: Sendable {
     public let cleaner: LogCleaner
     private let workers: WorkerThreads
     private let pause: Pause
 
     /// - Parameters:
-    ///   - secret: generates 128 random bits that key the hash of record keys.
-    ///   - hasOutcome: wakes the lane to call `compact`; called on a thread of the cleaner.
+    ///   - secret: generates the random 128-bit key with which record keys are hashed.
+    ///   - hasOutcome: called on a cleaner thread when a compaction step has finished. It must wake the given
+    ///     lane (thread), which then calls `LogManager.compact`.
     public init(
         configuration: CleanerConfiguration = CleanerConfiguration(), timeSource: any TimeSource,
         logger: Logger = .silent,
@@ -31,8 +32,8 @@ public final class CleanerThreads: Sendable {
             timeSource: timeSource, logger: logger, secret: secret,
             hasWork: { cleaner in
                 do throws(IOError) {
-                    // `submit` only rejects jobs at shutdown. Each job runs one step, so that rounds take
-                    // turns.
+                    // The result is ignored, because `submit` only rejects jobs at shutdown. Each job runs
+                    // just one compaction step, so that several logs can share the threads.
                     _ = try workers.submit { cleaner.runNext() }
                 } catch {
                     logger.log(.error, "no thread for compaction", [LogField("reason", error)])

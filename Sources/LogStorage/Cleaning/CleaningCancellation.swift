@@ -1,6 +1,7 @@
 internal import Synchronization
 
-/// The cancellation flag of a compaction round. The log's lane sets it, and the round polls it.
+/// The cancellation flag of a compaction round. The thread that owns the log sets it, and the thread that
+/// compacts the log polls it.
 public final class CleaningCancellation: Sendable {
     private let flag = Atomic<Bool>(false)
 

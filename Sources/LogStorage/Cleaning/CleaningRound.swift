@@ -2,22 +2,22 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// One compaction round of one log. Runs outside the log's lane, in steps (calls of `next`):
+/// One compaction pass over one log. It runs on a background thread, in steps. Each call of `next` is a step:
 ///
-///     step    does                                             returns
-///     first   reads the dirty records and notes the latest     as in the next row
-///             offset of each key, until the map is full
-///     any     writes the next group of segments anew,          `.group`: the lane commits it and lets `next`
-///             without what the map says is superseded          be called again, or ends the round
-///     last    nothing                                          `.finished`
+/// - The first step begins by reading the uncompacted records. It stores the latest offset of each key in the
+///   offset map, until the map is full.
+/// - Each step rewrites the next group of neighbouring segments as one segment without superseded records,
+///   and returns `.group`. The thread that owns the log then swaps that segment in, or ends the round.
+/// - When no segments are left, `next` returns `.finished`.
 ///
-/// Groups must be committed in order, because a tombstone may only be removed after the values it deletes.
+/// The new segments must be swapped in in order, because a tombstone may only be removed after the older
+/// values of its key.
 ///
-/// Used by one thread at a time; it may move to another thread between steps.
+/// A round is used by one thread at a time; it may move to another thread between steps.
 public final class CleaningRound {
     /// The result of one step of a compaction round.
     public enum Step: Sendable {
-        /// A compacted segment is ready for the lane to commit.
+        /// A compacted segment is ready. The thread that owns the log must now swap it in.
         case group(CleanedGroup)
         /// The round is complete.
         case finished(CleaningSummary)
@@ -98,7 +98,8 @@ public final class CleaningRound {
         return plan.cleanability.endOffset
     }
 
-    /// Throws if an abort marker is missing from the transaction index: aborted records would be kept.
+    /// Throws if the batch is an abort marker that the transaction index does not list. Compaction would
+    /// otherwise keep the aborted records.
     private func check(
         _ header: RecordBatchHeader, _ transactions: inout TransactionRetention,
         _ reader: borrowing BatchReader
@@ -136,7 +137,8 @@ public final class CleaningRound {
     }
 
     private func indexByteCount(_ source: CleanerSource) -> Int64 {
-        // A missing index counts as size 0. If the new index fills up, it just skips further entries.
+        // A missing index counts as size 0. An underestimate is harmless: a full index only skips further
+        // entries.
         let sizes = [LogFileKind.offsetIndex, .timeIndex].map { kind in
             (try? plan.directory.fileSystem.attributes(of: plan.filePath(kind, source.baseOffset)))?.byteCount
                 ?? 0
@@ -144,8 +146,9 @@ public final class CleaningRound {
         return sizes.max() ?? 0
     }
 
-    /// Compacts a group of segments into one `.cleaned` segment.
-    /// - Returns: nil if there is nothing to swap: the group has no batch, or is one unchanged segment.
+    /// Compacts the neighbouring segments `sources` into one `.cleaned` segment.
+    /// - Returns: nil if nothing needs replacing: the sources are empty, or are one segment that did not
+    ///   change.
     private func clean(_ sources: [CleanerSource]) throws(CleaningError) -> CleanedGroup? {
         guard let first = sources.first, let last = sources.last,
             let lastWithBatches = sources.lastIndex(where: { $0.byteCount > 0 })
@@ -176,7 +179,8 @@ public final class CleaningRound {
         var reader = try reader(source)
         var isChanged = false
         while let header = try reader.next() {
-            // Keep the group's last batch: recovery would take a gap before the next segment for a lost tail.
+            // Always keep the new segment's last batch. Without it there would be an offset gap before the
+            // next segment, and recovery would conclude that records were lost.
             let isLast = endsGroup && reader.position == source.byteCount
             let result: BatchFilter.Result
             do throws(BatchFilterError) {

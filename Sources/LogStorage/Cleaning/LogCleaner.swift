@@ -2,36 +2,38 @@ public import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Compacts logs, the dirtiest first, without blocking their lanes. Lanes and workers alternate:
+/// Compacts logs in the background, beginning with the log that has the largest uncompacted share. The work
+/// alternates between the lanes (the threads that own the logs) and worker threads:
 ///
-/// - A lane calls `maintain`, which commits the lane's finished step or queues a round for its dirtiest log.
-/// - A worker calls `runNext`, which runs one step of the most urgent queued round.
+/// - A lane calls `maintain`. That swaps in a finished segment, or queues a compaction round for one of its
+///   logs.
+/// - A worker calls `runNext`. That runs one step of the most urgent queued round.
 ///
-/// A lane has one round at a time, so at most one group of segments per lane is on disk twice. Threads share
-/// only values and rounds, and a round is owned by one thread at a time. Tests drive both sides from one
-/// thread.
+/// Each lane has at most one round at a time, so compaction needs extra disk space for only one new segment
+/// per lane. A round is used by one thread at a time. Tests call both methods from one thread.
 public final class LogCleaner: Sendable {
     private struct Offer: @unchecked Sendable {
-        // @unchecked: only the thread that removed the offer from `state` uses its round.
+        // @unchecked: only the thread that took this value out of the locked `state` uses `round`.
         let round: CleaningRound
         let lane: Int
     }
 
     private struct Outcome: @unchecked Sendable {
-        // @unchecked: only the lane that removed the outcome from `state` uses its round.
+        // @unchecked: only the thread that took this value out of the locked `state` uses `round`.
         let round: CleaningRound
         let result: Result<CleaningRound.Step, CleaningError>
     }
 
     private struct State: Sendable {
-        /// Rounds that wait for a worker: new ones, and those whose latest group was committed.
+        /// The compaction rounds that wait for a worker thread to run their next step.
         var waiting: [Offer] = []
         /// The cancellation flags of the rounds that workers are running, so that `stop` can cancel them.
         var running: [CleaningCancellation] = []
         var outcomes: [Int: Outcome] = [:]
         /// The lanes that have an unfinished compaction round.
         var busyLanes: Set<Int> = []
-        /// When each lane next searches for a log to compact, in monotonic nanoseconds.
+        /// For each lane (thread), the time of its next search for a log to compact, in monotonic
+        /// nanoseconds.
         var nextLook: [Int: UInt64] = [:]
         /// The lanes whose last search found only logs that need a checkpoint before they can be compacted.
         var heldLanes: Set<Int> = []
@@ -48,9 +50,10 @@ public final class LogCleaner: Sendable {
     private let state: Locked<State>
 
     /// - Parameters:
-    ///   - secret: generates 128 random bits that key the hash of record keys, once per round.
-    ///   - hasWork: called on a lane when `runNext` has a step to run.
-    ///   - hasOutcome: called by `runNext` when a step has finished, so that the lane calls `maintain`.
+    ///   - secret: generates the random 128-bit key with which record keys are hashed, once per compaction
+    ///     round.
+    ///   - hasWork: called when a compaction step is queued. A worker thread must then call `runNext`.
+    ///   - hasOutcome: called when a step has finished. The given lane (thread) must then call `maintain`.
     public init(
         configuration: CleanerConfiguration = CleanerConfiguration(), throttle: DiskThrottle,
         timeSource: any TimeSource, logger: Logger = .silent,
@@ -92,7 +95,8 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Postpones the lane's next search by `log.cleaner.backoff.ms`. For a lane without compacted logs.
+    /// Postpones the lane's next search for a log to compact by `log.cleaner.backoff.ms`. A lane (thread)
+    /// calls this instead of `maintain` if none of its logs uses compaction.
     public func pass(lane: Int) {
         let now = timeSource.monotonicNanoseconds()
         state.withLock { state in
@@ -100,14 +104,15 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Commits the lane's finished compaction step, and queues a round for its dirtiest log if it has none.
-    /// Called on the lane about once a second and after `hasOutcome`.
+    /// Applies the result of the lane's finished compaction step, if there is one. If the lane then has no
+    /// compaction running, queues one for the log that needs it most. The lane (the thread that owns `logs`)
+    /// calls this about once a second and after `hasOutcome`.
     ///
     /// - Parameters:
     ///   - logs: all logs of the lane.
     ///   - lane: identifies the lane among those that share this cleaner.
-    /// - Returns: true if a log would be due for compaction after a checkpoint. The first time, the lane
-    ///   searches again after one second instead of the full backoff.
+    /// - Returns: true if a log could be compacted once its recovery point is checkpointed. The first time
+    ///   this happens, the next search for a log comes after one second instead of `log.cleaner.backoff.ms`.
     @discardableResult
     public func maintain(_ logs: [PartitionLog], lane: Int) -> Bool {
         if let outcome = state.withLock({ $0.outcomes.removeValue(forKey: lane) }) {
@@ -148,8 +153,8 @@ public final class LogCleaner: Sendable {
         return candidate.isDue(log.configuration)
     }
 
-    /// Begins a round of the log that needs it most: an overdue one first, then the one with the largest
-    /// share of dirty bytes. Nil when none is due.
+    /// Plans a compaction round for the log that needs it most; nil if no log needs one. Logs that exceed
+    /// `max.compaction.lag.ms` come first, then the log with the largest share of uncompacted bytes.
     private func planDirtiest(of logs: [PartitionLog]) -> CleaningRound? {
         var best: (log: PartitionLog, cleanability: Cleanability)?
         for log in logs {
@@ -186,7 +191,8 @@ public final class LogCleaner: Sendable {
         }
     }
 
-    /// Handles a finished step on the lane: commits its group and requeues the round, or ends the round.
+    /// Handles the result of a compaction step, on the thread that owns the log. If the step produced a
+    /// segment, swaps it in and queues the next step. Otherwise ends the compaction round.
     private func settle(_ outcome: Outcome, _ logs: [PartitionLog], lane: Int) {
         let round = outcome.round
         guard let log = logs.first(where: { $0.cleaning.cancellation === round.plan.cancellation }) else {

@@ -7,7 +7,7 @@ internal import RecordFormat
 struct OffsetMap: ~Copyable {
     private struct Slot {
         var hash = KeyHash(first: 0, second: 0)
-        /// The offset + 1; 0 in an empty slot.
+        /// The key's latest offset plus 1, so that 0 can mark an empty slot.
         var offsetPlusOne: UInt64 = 0
     }
 
@@ -54,7 +54,7 @@ struct OffsetMap: ~Copyable {
     /// The slot that holds the hash, or the empty one where it belongs.
     @inline(__always)
     private func place(of hash: KeyHash) -> Int {
-        // The upper half of the product spreads the hash evenly over any number of slots.
+        // Map the hash to a slot without a division: take the upper 64 bits of hash × slot count.
         var index = Int(truncatingIfNeeded: hash.first.multipliedFullWidth(by: UInt64(slots.count)).high)
         while slots[index].offsetPlusOne != 0 && slots[index].hash != hash {
             index += 1

@@ -3,16 +3,16 @@ internal import RecordFormat
 
 /// Tracks a log's transactions during compaction, to decide which batches and markers can be removed.
 ///
-/// A marker stays while any batch of its transaction, even an empty one, is in the log; otherwise the
-/// transaction would look open. After that it stays for `delete.retention.ms`, like a tombstone, for
-/// consumers that have read a batch and wait for the marker.
+/// A transaction marker is kept while any batch of its transaction, even an empty one, is in the log.
+/// Otherwise the transaction would look open. After that the marker is kept for `delete.retention.ms` more,
+/// because a consumer may have read one of the batches and still be waiting for the marker.
 struct TransactionRetention {
     /// The aborted transactions of each producer, sorted by offset; they do not overlap.
     private let aborted: [ProducerID: [AbortedTransaction]]
     /// The marker offsets of the aborted transactions for which a data batch has been read.
     private var observed: Set<Offset> = []
-    /// The producers with transactional batches that are not known as aborted and have no marker yet. The
-    /// value is true if any of those batches has records.
+    /// The producers whose current transaction is not listed as aborted and whose marker has not been read
+    /// yet. The value is true if any batch of that transaction has records.
     private var undecided: [ProducerID: Bool] = [:]
 
     init(_ transactions: [AbortedTransaction]) {
@@ -34,7 +34,8 @@ struct TransactionRetention {
     }
 
     enum MarkerFate: Equatable {
-        /// The marker must stay, because batches of its transaction remain. An abort carries its index entry.
+        /// The marker must be kept, because batches of its transaction remain in the log. For an abort
+        /// marker, the value is its entry for the transaction index.
         case needed(AbortedTransaction?)
         /// No batch of the transaction is left.
         case obsolete

@@ -36,7 +36,8 @@ extension LogStore {
         return result
     }
 
-    /// Removes incomplete `-future` copies whose source log exists, and returns the moves to restart.
+    /// Removes the incomplete `-future` copies left by interrupted moves between log directories, and returns
+    /// those moves so that they can be restarted. Keeps a copy if its original log was not found.
     func giveUpCopies(of recovered: [RecoveredPartition]) -> [InterruptedMove] {
         let known = Dictionary(
             recovered.map { ($0.opening.partition, $0.directory.path) },

@@ -6,8 +6,9 @@ extension LogManager {
     /// The running move of a partition's log to another log directory, if any.
     public func move(of partition: TopicPartition) -> LogMove? { moves[partition] }
 
-    /// Creates an empty `-future` directory, so that the next startup restarts the move if it is unfinished.
-    /// Durable once `target` is synced.
+    /// Records on disk that a log is to move to the log directory `target`, by creating an empty `-future`
+    /// directory there. If the move is unfinished at the next startup, it is restarted. The caller must sync
+    /// `target` to make this durable.
     ///
     /// - Parameter id: 128 random bits, for the name of a directory.
     public func announceMove(
@@ -24,7 +25,8 @@ extension LogManager {
         announcedMoves[partition] = (path, directory)
     }
 
-    /// The log directory that an announced move goes to; nil when the move is over, or the log was deleted.
+    /// The log directory to which `announceMove` said the partition's log will move. Nil once the move has
+    /// ended or the log was deleted.
     public func announcedTarget(of partition: TopicPartition) -> LogDirectory? {
         announcedMoves[partition]?.directory
     }
@@ -61,7 +63,7 @@ extension LogManager {
             LogOpening(partition: partition, path: path, configuration: settings), in: directory, lane: lane)
         let move = LogMove(of: source, to: target, future: future)
         moves[partition] = move
-        // Pause compaction: it could remove a tombstone whose value was already copied.
+        // Pause compaction. It could remove a tombstone before it is copied, and the copy would keep the key.
         source.cancelCleaning()
         source.copyInProgress = CopyInProgress()
         do {
@@ -79,8 +81,8 @@ extension LogManager {
 
     private func copyMetadata(of source: PartitionLog, to future: PartitionLog) throws {
         if let birth = source.birth {
-            // The source has no records yet, so the copy's topic ID also becomes durable with the first
-            // record.
+            // The source has never held a record. As there, the copy's topic ID is synced with the first
+            // append.
             future.birth?.topicID = birth.topicID
             if let topicID = birth.topicID { try future.place.note(topicID) }
             return
@@ -111,8 +113,9 @@ extension LogManager {
         }
     }
 
-    /// Completes a move that is nearly caught up: copies the rest, makes the copy the partition's log, and
-    /// schedules the old log for removal. Blocks the lane for these writes. Durable on return.
+    /// Completes a move whose copy has nearly caught up. Copies the remaining batches, makes the copy the
+    /// partition's log, and schedules the old log for removal. Blocks the calling thread until this is
+    /// durable.
     ///
     /// - Parameter id: 128 random bits, for the name of the old directory.
     /// - Returns: the new log; nil when there is more to copy first.
@@ -152,16 +155,18 @@ extension LogManager {
         putLeftoversAway()
     }
 
-    /// Renames the old directory of a moved partition, or throws if the disk is full. Otherwise a new log
-    /// could get that path and be renamed to `-delete` later.
+    /// Renames the directory that a finished move of `partition` left behind to `-delete`; throws if the disk
+    /// is full. Call this before creating a log: a new log at that path would otherwise be deleted in its
+    /// place.
     func putAwayLeftover(of partition: TopicPartition) throws(LogError) {
         putLeftoversAway()
         guard let leftover = unnamedLeftovers.first(where: { $0.log.partition == partition }) else { return }
         throw .noSpace(path: leftover.log.directory.path)
     }
 
-    /// Renames the source directories of finished moves to `-delete`. On a full disk this is retried later;
-    /// until then a startup would find both logs and keep the more advanced one.
+    /// Renames the old directories of moved logs to `-delete`. On a full disk this is retried later. If the
+    /// broker restarts before that, it finds both logs and keeps the one with the higher leader epoch and end
+    /// offset.
     func putLeftoversAway() {
         guard !unnamedLeftovers.isEmpty else { return }
         unnamedLeftovers.removeAll { leftover in

@@ -2,19 +2,19 @@ internal import Base
 public import RecordFormat
 public import SystemIO
 
-/// Moves a log to another log directory while it stays in use (KIP-113). Used on the log's lane.
+/// Moves a log to another log directory while the log stays in use (KIP-113). Used only on the lane (thread)
+/// that owns the log.
 ///
-/// | state of the disks | action at startup |
-/// | --- | --- |
-/// | `<topic>-<partition>` in source, `...-future` in target | remove the copy and restart the move |
-/// | `<topic>-<partition>` in both | keep the more advanced log, rename the other to `-stray` |
-/// | `<topic>-<partition>` in target, `...-delete` in source | none: the move is complete |
+/// The copy is a separate log in a `-future` directory, and appends batches as a follower does. It replaces
+/// the source once it has all records durably, with no append in between. After a crash, startup finds one of
+/// these:
 ///
-/// The copy is a separate log that appends batches like a follower. It replaces the source once it has all
-/// records durably, with no append in between. So the more advanced of two logs of a partition has every
-/// acknowledged record.
+/// - The source and the `-future` copy. Startup removes the copy and restarts the move.
+/// - Two logs with the partition's normal name. Startup keeps the one with the higher leader epoch and end
+///   offset, which has every acknowledged record, and renames the other to `-stray`.
+/// - The new log, and the source renamed to `-delete`. The move is complete.
 public final class LogMove: @unchecked Sendable {
-    // @unchecked: other threads only pass it along; it is accessed on the lane of its logs.
+    // @unchecked: other threads only pass the reference along. Only the thread that owns the logs uses it.
 
     public let source: PartitionLog
     /// The copy of the log in the target directory.
@@ -32,8 +32,8 @@ public final class LogMove: @unchecked Sendable {
     /// The number of offsets that are not copied yet.
     public var lag: Int64 { max(source.logEndOffset.rawValue - future.logEndOffset.rawValue, 0) }
 
-    /// The next batches to copy; nil if all written batches are copied.
-    /// - Parameter maximumByteCount: limits the slice's size, but it always has at least one batch.
+    /// The file range of the next batches to copy; nil if all written batches are copied.
+    /// - Parameter maximumByteCount: limits the size of the range, but it always has at least one batch.
     public func nextSlice(maximumByteCount: Int) throws(LogError) -> LogSlice? {
         try followTruncation()
         if future.logEndOffset < source.logStartOffset {
@@ -47,8 +47,8 @@ public final class LogMove: @unchecked Sendable {
         ).slice
     }
 
-    /// Whether the source was truncated since `nextSlice`. That slice must then be discarded, and reading it
-    /// may have failed.
+    /// Whether the source log was truncated since the last call of `nextSlice`. If so, the batches that call
+    /// returned must be discarded, and an error from reading them can be ignored.
     public var isSliceStale: Bool { source.copyInProgress?.truncatedOffset != nil }
 
     /// Applies a truncation of the source log to the copy.
@@ -72,14 +72,15 @@ public final class LogMove: @unchecked Sendable {
         }
     }
 
-    /// Queues the batches read from `nextSlice` for appending to the copy. Ignores them if the slice is
-    /// stale.
+    /// Appends to the copy the batches that `nextSlice` has selected. Ignores them if the source log was
+    /// truncated since then.
     public func append(_ batches: BufferSlice) throws(LogError) {
         if isSliceStale { return }
         _ = try future.appendAsFollower(batches, leaderHighWatermark: source.highWatermark, durably: false)
     }
 
-    /// Whether the uncopied batches fit into one slice, so that the move can be finished in one step.
+    /// Whether at most `maximumByteCount` bytes (or one batch) are left to copy, so that the move can be
+    /// finished.
     public func isNearEnd(maximumByteCount: Int) throws(LogError) -> Bool {
         guard let slice = try nextSlice(maximumByteCount: maximumByteCount) else { return true }
         return slice.nextOffset >= source.writtenEndOffset
@@ -100,7 +101,7 @@ public final class LogMove: @unchecked Sendable {
 
     private static let restByteCount = 1 << 20
 
-    /// Reads the bytes of a slice into memory. Runs on any thread.
+    /// Reads a range of a segment file into memory. May run on any thread.
     public static func bytes(of slice: LogSlice) throws(LogError) -> BufferSlice {
         let buffer = IOBuffer(byteCount: slice.byteCount)
         var have = 0
@@ -132,8 +133,9 @@ struct CopyInProgress {
 }
 
 extension PartitionLog {
-    /// Takes over the state of a move's source log that the copied batches do not fully determine: settings,
-    /// high watermark, log start offset, producers, leader epochs and the purged end offset.
+    /// Completes this log as the copy of `source` at the end of a move. Takes over the state that is not in
+    /// the copied batches: settings, high watermark, log start offset, producers, leader epochs and
+    /// `purgedEndOffset`.
     func takeOver(_ source: PartitionLog) throws(LogError) {
         updateConfiguration(source.configuration)
         advanceHighWatermark(to: source.highWatermark)

@@ -25,8 +25,8 @@ public enum AtomicFile {
         }
     }
 
-    /// Creates a new file, first removing one left by an unfinished replacement. That file's sync may have
-    /// failed, so the state of its cached pages is unknown.
+    /// Creates a new file at `path`, first removing any file that an unfinished write left there. The old
+    /// file is not reused, because its sync may have failed and its cached pages may never reach the disk.
     private static func createAnew(_ path: String, _ fileSystem: any FileSystem) throws(IOError) -> any File {
         do throws(IOError) {
             return try fileSystem.open(path, .createNew)

@@ -24,8 +24,8 @@ public enum BrokerEpochFile {
         }
     }
 
-    /// Overwrites the file in place, which works on a full disk because its block is already allocated. A
-    /// crash may leave a malformed file, which is no worse than a stale epoch.
+    /// Overwrites the epoch file in place. This works on a full disk, because the file's block is already
+    /// allocated. A crash may leave the file malformed; that is harmless, because it then counts as missing.
     private static func overwrite(_ file: any File, with bytes: [UInt8]) throws(StateFileError) {
         do throws(IOError) {
             try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)

@@ -49,11 +49,11 @@ public struct LeaderEpochCache: Sendable {
         return count == 0 ? nil : entries[count - 1].epoch
     }
 
-    /// Notes that `epoch` began with `startOffset`. Entries that contradict it, of the same or a later epoch
-    /// or with the same or a later start, are dropped: their records were truncated or never got offsets.
+    /// Records that `epoch` starts at `startOffset`. First removes the entries that conflict with this: those
+    /// with the same or a later epoch, and those with the same or a later start offset.
     ///
-    /// Nothing changes when `epoch` is the latest one and began no later than that. Negative values change
-    /// nothing.
+    /// Does nothing if a value is negative, or if `epoch` is already the latest and starts at or before
+    /// `startOffset`.
     /// - Returns: whether anything changed.
     @discardableResult
     public mutating func assign(_ epoch: LeaderEpoch, _ startOffset: Offset) -> Bool {
@@ -68,9 +68,10 @@ public struct LeaderEpochCache: Sendable {
         return true
     }
 
-    /// The largest epoch that is not above `epoch`, and the offset after its last record (KIP-101, KIP-279).
-    /// For an epoch below all known ones it is that epoch itself, ending where the first known one begins.
-    /// - Returns: (-1, -1) for epoch -1, and when all known epochs are below `epoch`.
+    /// Returns the largest known epoch at or below `epoch`, and the offset after that epoch's last record
+    /// (KIP-101, KIP-279). If `epoch` is below all known epochs, returns `epoch` and the start offset of the
+    /// first known one.
+    /// - Returns: (-1, -1) if `epoch` is -1 or above all known epochs.
     public func endOffset(for epoch: LeaderEpoch, logEndOffset: Offset) -> (LeaderEpoch, Offset) {
         guard epoch != .none, let latest, epoch <= latest.epoch else { return (.none, Self.undefinedOffset) }
         if epoch == latest.epoch { return (epoch, logEndOffset) }
@@ -116,7 +117,7 @@ public struct LeaderEpochCache: Sendable {
 
     private func countOfEpochs(below epoch: LeaderEpoch) -> Int { countOfEntries { $0.epoch < epoch } }
 
-    /// The length of the prefix whose entries satisfy `isInPrefix`.
+    /// Counts the leading entries that satisfy `isInPrefix`, by binary search.
     private func countOfEntries(_ isInPrefix: (EpochEntry) -> Bool) -> Int {
         var low = 0
         var high = entries.count

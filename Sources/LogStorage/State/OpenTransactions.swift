@@ -13,7 +13,8 @@ struct OngoingTransactions: Sendable {
         var isDecided = false
     }
 
-    /// Decided transactions are only swept out of arrays with at least this many elements.
+    /// Ended transactions are removed from the middle of the array only if it has at least this many
+    /// elements.
     private static let smallestSweptCount = 64
 
     private var transactions: [Transaction] = []
@@ -26,7 +27,7 @@ struct OngoingTransactions: Sendable {
     /// The transaction that began first.
     var first: Transaction? { head < transactions.count ? transactions[head] : nil }
 
-    /// The transaction that began first among those of other producers.
+    /// The oldest open transaction that does not belong to `producerID`.
     func first(notOf producerID: ProducerID) -> Transaction? {
         var index = head
         while index < transactions.count {
@@ -79,7 +80,7 @@ struct OngoingTransactions: Sendable {
         }
     }
 
-    /// Removes the decided transactions from the array, keeping the open ones in order.
+    /// Removes the committed and aborted transactions from the array, keeping the open ones in order.
     private mutating func sweep() {
         var end = 0
         var index = head
@@ -107,12 +108,12 @@ struct OngoingTransactions: Sendable {
     }
 }
 
-/// The transactions whose markers the high watermark has not passed. They are decided, but the markers could
-/// still be lost if this leader fails.
+/// The transactions that have a commit or abort marker at or above the high watermark. Such a marker could
+/// still be lost if the leader fails, so the last stable offset must stay before these transactions.
 ///
-/// Only their smallest first offset is needed, and they are removed in marker order. So a transaction that
-/// began later and ended earlier than another is dropped at once. The rest ascend in both offsets, and the
-/// front element has the smallest first offset.
+/// Only their smallest first offset is needed. A transaction that began later and ended earlier than another
+/// can never provide it, and is dropped. The remaining ones are sorted by both first offset and marker
+/// offset.
 struct UnreplicatedTransactions: Sendable {
     private struct Transaction: Sendable {
         let firstOffset: Offset

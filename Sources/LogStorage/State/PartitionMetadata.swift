@@ -49,8 +49,9 @@ public struct PartitionMetadata: Hashable, Sendable {
         }
     }
 
-    /// Writes the file without a sync, for a log that has never held a record. Kafka renames a log without it
-    /// to `-stray`. On a full disk nothing is written.
+    /// Writes the file without a sync, for a log that has never held a record. The file is written this early
+    /// because Kafka, started on this directory, would rename a log without it to `-stray`. A full disk is
+    /// ignored.
     func writeUnsynced(to path: String, _ fileSystem: any FileSystem) throws(IOError) {
         do {
             let file = try fileSystem.open(path, .createOrOpen)

@@ -53,7 +53,8 @@ public struct ProducerEntry: Sendable {
     public internal(set) var producerEpoch: ProducerEpoch
     /// Epoch of the coordinator that wrote the last marker; -1 before the first.
     public internal(set) var coordinatorEpoch: Int32
-    /// Largest timestamp of the last batch or marker: expiry counts from here.
+    /// The largest timestamp of the producer's last batch or marker. `producer.id.expiration.ms` counts from
+    /// it.
     public internal(set) var lastTimestamp: Timestamp
     /// Offset of the first record of the open transaction; nil when none is open.
     public internal(set) var currentTransactionFirstOffset: Offset?
@@ -99,15 +100,15 @@ public struct ProducerEntry: Sendable {
     /// The offset delta of the newest retained batch; 0 if there is none.
     public var lastOffsetDelta: Int32 { lastBatch?.offsetDelta ?? 0 }
 
-    /// The retained batch with exactly these sequences, sent in this epoch and appended at `firstOffset` or
-    /// later; nil when there is none.
+    /// Finds the recent batch of which `header` is a retry: one with the same producer epoch and the same
+    /// first and last sequence numbers. Ignores batches below `firstOffset`. Returns nil if there is none.
     func duplicate(of header: RecordBatchHeader, from firstOffset: Offset) -> AppendedBatch? {
         guard header.producerEpoch == producerEpoch else { return nil }
         let firstSequence = header.baseSequence
         let lastSequence = header.lastSequence
-        // Through a span, batches are compared without being copied.
+        // Use a span, so that the batches are compared without being copied.
         let ring = ring.span
-        // Search oldest first. `oldest` only moves once the ring is full.
+        // Search the ring buffer from its oldest batch to its newest.
         var place = oldest
         for _ in 0..<batchCount {
             if ring[place].lastSequence == lastSequence, ring[place].firstSequence == firstSequence,

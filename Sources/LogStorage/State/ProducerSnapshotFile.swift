@@ -96,7 +96,7 @@ public enum ProducerSnapshotFile {
     /// Bytes of an entry: 46.
     public static let entryByteCount = EntryField.end
 
-    /// Encodes a snapshot of `states`. The file must be named after their `mapEndOffset`.
+    /// Encodes a snapshot of `states`. The caller must name the file after the offset `states.mapEndOffset`.
     public static func encode(_ states: ProducerStates) -> [UInt8] { encode(states.entries) }
 
     /// The bytes of a snapshot of `entries`, in their order.
@@ -132,7 +132,7 @@ public enum ProducerSnapshotFile {
         guard storedVersion == version else { throw .unsupportedVersion(storedVersion) }
         let storedCRC: UInt32 = try next(&reader)
         let entryCount: Int32 = try next(&reader)
-        // Both factors are small enough for the product to fit, whatever the count claims.
+        // The multiplication cannot overflow, even if the entry count is corrupt: the count has only 32 bits.
         guard entryCount >= 0, reader.remaining == Int(entryCount) * entryByteCount else {
             throw .wrongByteCount(entryCount: entryCount, byteCount: bytes.byteCount)
         }

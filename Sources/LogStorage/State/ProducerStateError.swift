@@ -10,8 +10,8 @@ public enum ProducerStateError: Error, Hashable, Sendable {
         received: SequenceNumber)
 
     /// UNKNOWN_PRODUCER_ID: the batch begins a transaction with a sequence number that an earlier transaction
-    /// used. librdkafka sends such batches after an abort that purged records still in flight. This error
-    /// makes it abort again and continue in a new epoch.
+    /// used. librdkafka sends such a batch if it discarded in-flight records when it aborted. This error
+    /// makes it abort again and continue with a new producer epoch.
     case repeatedSequence(
         producerID: ProducerID, producerEpoch: ProducerEpoch, expected: SequenceNumber,
         received: SequenceNumber)

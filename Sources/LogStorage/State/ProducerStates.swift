@@ -4,46 +4,39 @@ public import RecordFormat
 /// The producer state of a partition. Used to append each batch once and in order (KIP-98), to fence replaced
 /// producers (KIP-98, KIP-360), and to track open transactions for the last stable offset.
 ///
-/// A value owned by one partition log; it does no I/O. Every batch, control batches included, goes through it
-/// in the order of the log:
+/// One partition log owns it; it does no I/O. The log passes every batch through it, in log order:
 ///
-///     data batch     check    → append to the log → update
-///     marker         checkMarker → append to the log → complete → transaction index → transactionIndexed
+/// - For a data batch it calls `check`, appends the batch, and calls `update`.
+/// - For a transaction marker it calls `checkMarker`, appends the marker, calls `complete`, updates the
+///   transaction index, and calls `transactionIndexed`.
 ///
-/// What is checked for a data batch, in this order; "known" is a producer of which an entry is held:
+/// `check` accepts batches without a producer ID, and batches from replication or recovery. It applies these
+/// rules, in this order, to the others. Rules about sequence numbers apply only to clients, not to
+/// coordinators.
 ///
-///     origin       producer  epoch          sequence              outcome
-///     any          no ID     -              -                     append
-///     replication  any       any            any                   append: the leader has checked
-///     recovery     any       any            any                   append: it is in the log
-///     client       any       any            none                  missingSequence
-///     client       known     same           that of a retained    duplicate: answer with its offsets
-///                                           batch, first and last,
-///                                           of no ended transaction
-///     both         any       any, no open   any, transactional,   unverifiedTransaction
-///                            transaction    not verified
-///     both         known     older          any                   fencedEpoch
-///     client       known     newer          0                     append, forgetting older batches
-///     client       known     newer          not 0                 outOfOrderSequence
-///     client       known     same           follows the last      append
-///     client       known by  same           any, in a log whose   append: its batches may have been
-///                  markers                  start was deleted     among the deleted records
-///     client       known     same, no open  not after the last,   repeatedSequence
-///                            transaction    transactional
-///     client       known     same           anything else         outOfOrderSequence
-///     client       unknown   any            any                   append: its state may have expired
-///                                                                 or gone with its records (KIP-360)
-///     coordinator  any       same or newer  any                   append: carries no sequence
-///     both         known     any            any, outside of the   invalidTransactionState, where no
-///                                           open transaction      refusal above applies
+/// - A batch without a sequence number is rejected (`missingSequence`).
+/// - A batch with the epoch and sequence numbers of one of the producer's last five batches is a duplicate,
+///   and is answered with the original offsets. Batches of ended transactions are not matched.
+/// - A batch that opens a transaction without the required verification is rejected
+///   (`unverifiedTransaction`).
+/// - A batch of an unknown producer may have any sequence number, because the producer's state may have
+///   expired or been deleted with its records (KIP-360).
+/// - A batch with an older epoch is rejected (`fencedEpoch`).
+/// - A batch with a newer epoch must have sequence number 0 (`outOfOrderSequence`).
+/// - A batch with the same epoch must have the next sequence number (`outOfOrderSequence`, or
+///   `repeatedSequence` if it opens a transaction with a number that was already used). Any number is
+///   accepted if the producer is known only from markers and the log's first records were deleted, because
+///   its batches may have been there.
+/// - A non-transactional batch is rejected while its producer has an open transaction
+///   (`invalidTransactionState`).
 ///
-/// Check and update take constant time and allocate nothing for a known producer.
+/// For a known producer, `check` and `update` take constant time and allocate nothing.
 public struct ProducerStates: Sendable {
     /// Kafka's default of `producer.id.expiration.ms`: a day.
     public static let defaultExpirationMilliseconds: Int64 = 86_400_000
-    /// The default limit on producers per partition. Each takes 216 bytes, about 20 in the lookup table and
-    /// 46 in a snapshot: in total 24 MB of memory and a 4.6 MB snapshot per roll. More producers per day come
-    /// from clients that create one per batch, which need no duplicate detection.
+    /// The default limit on producers per partition. At the limit, the state takes 24 MB of memory (about 236
+    /// bytes per producer), and each snapshot takes 4.6 MB (46 bytes per producer). In practice only clients
+    /// that create a new producer for each batch exceed it, and they need no duplicate detection.
     public static let defaultMaximumCount = 100_000
 
     /// How long after its last batch a producer is forgotten.
@@ -112,8 +105,9 @@ public struct ProducerStates: Sendable {
             supportsEpochBump: supportsEpochBump, now: now)
     }
 
-    /// The sequence number that must be appended first during a verification. For a late retry of a batch
-    /// already in the log it is the next expected number, so that the retry does not block later batches.
+    /// The sequence number that the producer must append next while its transaction is being verified.
+    /// Normally this is `sequence`. If `sequence` is a late retry of a batch that is already in the log, it
+    /// is the number after the producer's last batch, so that the retry does not block newer batches.
     private func awaited(
         _ sequence: SequenceNumber, _ producerID: ProducerID, _ producerEpoch: ProducerEpoch
     ) -> SequenceNumber {
@@ -148,7 +142,7 @@ public struct ProducerStates: Sendable {
             if checksSequence { try checkVerifiedSequence(header, isKnown: false) }
             return nil
         }
-        // Through a span, an entry of 216 bytes is looked at without being copied.
+        // Use a span, so that the 216-byte entry is read without being copied.
         let entries = producers.entries.span
         let current = entries[index].producerEpoch
         let openFirstOffset = entries[index].currentTransactionFirstOffset
@@ -199,7 +193,8 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// Throws unless a batch that opens a transaction carries the producer's pending verification.
+    /// Throws if a batch that opens a transaction needs the coordinator's verification (KIP-890) but lacks
+    /// the token of the producer's pending verification.
     private func checkVerification(
         _ header: RecordBatchHeader, _ requirement: TransactionVerification.Requirement
     ) throws(ProducerStateError) {
@@ -212,8 +207,10 @@ public struct ProducerStates: Sendable {
         }
     }
 
-    /// Checks the sequence during a verification, when a producer's batches may be reordered: the lowest must
-    /// be appended first. With transaction version 2, a producer without retained batches must begin at 0.
+    /// Checks the sequence number of a batch whose transaction is being verified with the coordinator.
+    /// Batches that wait for verification can be reordered, so the one with the lowest sequence number must
+    /// be appended first. With transaction version 2, a producer without earlier batches here must begin at
+    /// 0.
     private func checkVerifiedSequence(_ header: RecordBatchHeader, isKnown: Bool) throws(ProducerStateError)
     {
         guard !verifications.isEmpty, let entry = verifications.entry(of: header.producerID) else { return }
@@ -250,9 +247,10 @@ public struct ProducerStates: Sendable {
 
     /// Checks the control batch that ends a transaction; call before an offset is assigned to it.
     ///
-    /// - Parameter transactionVersion: 2 if the coordinator bumps the producer epoch for each transaction
-    ///   (KIP-890). A marker in the current epoch is then rejected as late, unless no transaction is open (a
-    ///   retry). Otherwise, or if unknown, 0 or 1.
+    /// - Parameter transactionVersion: 2 if the coordinator bumps the producer epoch with each marker
+    ///   (KIP-890); otherwise 0 or 1. With version 2, a marker that has the producer's current epoch belongs
+    ///   to an earlier transaction. It is rejected if a transaction is open, and accepted as a retry if none
+    ///   is.
     public func checkMarker(
         _ header: RecordBatchHeader, marker: TransactionMarker, origin: AppendOrigin = .coordinator,
         transactionVersion: Int16 = 0
@@ -277,8 +275,9 @@ public struct ProducerStates: Sendable {
 
     /// Applies an appended transaction marker to the producer state.
     ///
-    /// - Returns: the transaction that it ends, which stays undecided until `transactionIndexed` is called
-    ///   with it; nil when none was open, as for a repeated marker.
+    /// - Returns: the transaction that the marker ends. The caller must pass it to `transactionIndexed`;
+    ///   until then it still counts as open. Nil if no transaction was open, for example because the marker
+    ///   is a retry.
     public mutating func complete(
         _ header: RecordBatchHeader, isAbort: Bool, coordinatorEpoch: Int32
     ) -> CompletedTransaction? {
@@ -297,14 +296,16 @@ public struct ProducerStates: Sendable {
             isAborted: isAbort)
     }
 
-    /// The last stable offset once the high watermark has passed the marker, as stored in the transaction
-    /// index. Call after `complete` and before `transactionIndexed`.
+    /// The last stable offset that the log will have once the high watermark passes the marker of
+    /// `completed`. The transaction index stores this value. Call this after `complete` and before
+    /// `transactionIndexed`.
     public func lastStableOffset(afterCompleting completed: CompletedTransaction) -> Offset {
         ongoing.first(notOf: completed.producerID)?.firstOffset ?? completed.lastOffset + 1
     }
 
-    /// Marks a transaction as decided, after it was added to the transaction index if aborted. It stays
-    /// unstable until the high watermark passes its marker. Call once for each result of `complete`.
+    /// Marks a transaction as ended. Call this once for each result of `complete`, and for an aborted
+    /// transaction only after adding it to the transaction index. The transaction still holds back the last
+    /// stable offset until the high watermark passes its marker.
     public mutating func transactionIndexed(_ completed: CompletedTransaction) {
         let wasOngoing = ongoing.decide(producerID: completed.producerID, firstOffset: completed.firstOffset)
         invariant(wasOngoing, "\(completed) was not open")
@@ -344,8 +345,8 @@ public struct ProducerStates: Sendable {
         producers.removeExpired(now: now, after: expirationMilliseconds)
     }
 
-    /// The log start offset has advanced. Producers whose batches are gone stay known (KIP-360): their next
-    /// batch is still checked.
+    /// Updates the state after the log start offset has advanced. Producers whose batches were all deleted
+    /// are kept (KIP-360), so that their next batch is still checked.
     public mutating func truncateHead(to logStartOffset: Offset) {
         unreplicated.remove(endedBefore: logStartOffset)
         mapEndOffset = max(mapEndOffset, logStartOffset)

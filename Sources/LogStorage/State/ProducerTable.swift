@@ -4,7 +4,7 @@ internal import RecordFormat
 /// The producer entries of a partition, by producer ID. Stored in one array, so that an append by a known
 /// producer allocates nothing.
 struct ProducerTable: Sendable {
-    /// A full table evicts one in this many producers at once, to amortise the search for the oldest.
+    /// A full table evicts 1/16 of its producers at once, because finding the oldest ones is expensive.
     private static let evictionDivisor = 16
 
     private let maximumCount: Int
@@ -13,8 +13,8 @@ struct ProducerTable: Sendable {
     /// The entries, unordered and without gaps. They may be changed in place, except for their producer ID.
     var entries: [ProducerEntry] = []
     private var slots: [ProducerID: Int32] = [:]
-    /// A cache of the last lookup, because an update follows each check and consecutive batches mostly share
-    /// a producer. Reset to `.none` when slots may have changed.
+    /// The producer ID of the last lookup, whose index is cached: consecutive lookups are mostly for the same
+    /// producer. Reset to `.none` when entries may have moved.
     private var recentProducerID: ProducerID = .none
     private var recentSlot = 0
     /// The table size at which the next eviction runs.
@@ -66,8 +66,8 @@ struct ProducerTable: Sendable {
         slots.removeAll()
     }
 
-    /// Evicts the producers that have been idle for longest, by the same timestamps as expiry, until a
-    /// sixteenth of the table is free.
+    /// Evicts the producers with the oldest last timestamps, until a sixteenth of the table is free.
+    /// Producers with an open transaction are never evicted.
     private mutating func evict() {
         let margin = max(1, maximumCount / Self.evictionDivisor)
         var idle = entries.filter { $0.currentTransactionFirstOffset == nil }

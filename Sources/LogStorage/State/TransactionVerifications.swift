@@ -17,8 +17,9 @@ public struct TransactionVerification: Hashable, Sendable {
         /// Not required: `transaction.partition.verification.enable` is off, or the batch was verified
         /// otherwise.
         case none
-        /// Required, with this token. The token is nil if a transaction was still open when the batch
-        /// arrived.
+        /// Verification is required, and this is the batch's token. The token is nil if the producer had an
+        /// open transaction when the batch arrived; the batch is then rejected if that transaction has ended
+        /// since.
         case verified(by: TransactionVerification?)
     }
 }
@@ -37,8 +38,8 @@ struct TransactionVerifications: Sendable {
         var lowestSequence: SequenceNumber
     }
 
-    /// The most pending verifications per partition. Each belongs to a waiting produce request, so more
-    /// indicate abuse: the oldest are then dropped and their requests rejected.
+    /// The limit on pending verifications per partition. Each belongs to a waiting produce request, so normal
+    /// use stays far below it. At the limit the oldest half are dropped, and their requests are rejected.
     static let maximumCount = 10_000
 
     private var entries: [ProducerID: Entry] = [:]
@@ -77,9 +78,9 @@ struct TransactionVerifications: Sendable {
         if !entries.isEmpty { entries[producerID] = nil }
     }
 
-    /// Ends a producer's verification because a marker was written. In transaction version 2 a marker has the
-    /// epoch after its transaction's, so one up to the verified epoch ends an earlier transaction and is
-    /// ignored.
+    /// Cancels a producer's pending verification because a transaction marker was written. With transaction
+    /// version 2, a marker's epoch is one higher than its transaction's. So a marker whose epoch is not above
+    /// the one being verified belongs to an earlier transaction, and is ignored.
     mutating func end(_ producerID: ProducerID, byMarkerOf epoch: ProducerEpoch) {
         guard let entry = entries[producerID] else { return }
         if entry.supportsEpochBump && epoch <= entry.producerEpoch { return }
