@@ -66,7 +66,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
     /// Whether broker records include cordoned log directories, which accept no new replicas (KIP-1066).
     public var hasCordons: Bool { self >= Self.withCordons }
 
-    /// Whether hosts of access control entries may be networks.
+    /// Whether the host of an ACL may be a range of addresses in CIDR notation.
     public var hasNetworks: Bool { self >= Self.withNetworks }
 
     /// Whether a downgrade to `older` loses no metadata: no version in between has changed the records.

@@ -18,9 +18,9 @@ extension BrokerImage {
 
     /// The levels of a feature that the broker supports.
     ///
-    /// `eligible.leader.replicas.version` is a special case. A broker omits it from its registration for as
-    /// long as the broker could be downgraded to dmq's first release. The broker still counts as supporting
-    /// the feature if it supports a newer metadata version than that release did.
+    /// Brokers omit `eligible.leader.replicas.version` from their registration while the cluster can still go
+    /// back to dmq's first release. Support for that feature is therefore inferred: every broker that knows a
+    /// newer metadata version than that release has it.
     public func levels(of feature: String) -> ClosedRange<Int16> {
         if let levels = features[feature] { return levels }
         let versions = features[MetadataVersion.featureName] ?? 0...0

@@ -43,7 +43,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// `wantsSync` is true.
     private(set) var mayDelaySync = false
     private var isFlushNoted = false
-    /// Whether `writtenEndOffset` has advanced without the owner being notified yet.
+    /// Whether `writtenEndOffset` has advanced since the log was last notified.
     private var hasNews = false
     /// The error of a write that `append` made because too many bytes were pending. The next `flush` reports
     /// it. Reporting it at once would be too early: the caller of `append` does not know its offsets yet.

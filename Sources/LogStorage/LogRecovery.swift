@@ -326,8 +326,8 @@ struct LogRecovery {
         switch next {
         case nil: reach = .last
         case let next? where next == log.logEndOffset: reach = .complete
-        // A log without a checkpoint entry was copied from elsewhere, and may have been compacted there.
         case let next?:
+            // A log without a recovery point was copied here, so a gap may come from compaction elsewhere.
             let isBrought = opening.recoveryPoint == nil
             let mayBeCompacted = isBelow || isBrought || next <= opening.cleanerOffset ?? .zero
             reach = hasGaps && mayBeCompacted ? .compacted : .short

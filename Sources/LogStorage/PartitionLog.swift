@@ -244,7 +244,7 @@ public final class PartitionLog {
         if unsyncedSinceMilliseconds == nil { unsyncedSinceMilliseconds = lane.monotonicMilliseconds }
     }
 
-    /// Requests a sync if an unsynced append would exceed `flush.ms` by the monotonic time `milliseconds`.
+    /// Requests a sync if, at the given monotonic time, an unsynced append will be older than `flush.ms`.
     func flushOverdue(by milliseconds: UInt64) {
         guard let since = unsyncedSinceMilliseconds else { return }
         guard commit.syncedEndOffset < commit.queuedEndOffset else {

@@ -56,9 +56,9 @@ extension RaftNode {
     /// Recovers from a stored epoch of `Int32.max`, after which no election is possible. Earlier releases
     /// adopted that epoch from any request that carried it.
     ///
-    /// The node's real epoch and vote were overwritten then. So the node moves to an epoch far above the last
-    /// one in its log, and records a vote for itself there. It never returns to `Int32.max`, so it cannot
-    /// vote a second time in that epoch either.
+    /// Adopting it overwrote the node's real epoch and vote, so the node no longer knows in which epochs it
+    /// has voted. To avoid a second vote, it moves to an epoch far above the last one in its log, and votes
+    /// for itself in that new epoch.
     mutating func leaveUnusableEpoch() {
         guard promise.epoch > .last, log.end.epoch < .highestLearned else { return }
         promise(QuorumPromise(epoch: log.end.epoch.reach, voted: replica))

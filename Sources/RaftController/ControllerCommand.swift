@@ -118,7 +118,7 @@ public struct CommandPolicy: Sendable {
 
 /// The inputs of a command's decision besides the metadata: offset, time, policy and randomness.
 public struct DecisionContext {
-    /// The offset of the first record that the decision will write.
+    /// The offset in the metadata log that the command's first record will get.
     public let nextOffset: Offset
     /// The current wall-clock time.
     public let now: Timestamp

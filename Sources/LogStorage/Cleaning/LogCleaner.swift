@@ -35,7 +35,7 @@ public final class LogCleaner: Sendable {
         /// For each lane (thread), the time of its next search for a log to compact, in monotonic
         /// nanoseconds.
         var nextLook: [Int: UInt64] = [:]
-        /// The lanes whose last search found only logs that need a checkpoint before they can be compacted.
+        /// The lanes that have logs to compact, but must wait for a checkpoint of these logs first.
         var heldLanes: Set<Int> = []
         var isStopped = false
         var configuration: CleanerConfiguration

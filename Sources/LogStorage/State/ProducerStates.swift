@@ -120,8 +120,8 @@ public struct ProducerStates: Sendable {
 
     /// Checks a data batch; call before offsets are assigned to it. Control batches pass: see `checkMarker`.
     ///
-    /// Only mutates a lookup cache that speeds up the following `update`. Being `mutating` also avoids a copy
-    /// of the state.
+    /// Changes no producer's state. It is `mutating` because it caches its lookup for the following `update`,
+    /// and because the compiler would otherwise copy the whole struct for the call.
     ///
     /// - Parameters:
     ///   - verification: whether the coordinator must have confirmed the transaction that the batch opens

@@ -39,7 +39,7 @@ public struct ReleaseLease: SessionCommand {
         holder = session
     }
 
-    /// The outcome is the released lease.
+    /// Releases the lease if the holder's session has it, and returns the lease as it was.
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<LeaseImage> {
