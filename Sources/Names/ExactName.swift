@@ -7,7 +7,10 @@ public struct ExactName: Hashable, Comparable, Sendable {
     @inlinable
     public init(_ text: String) { self.text = text }
 
-    @inlinable
+    // `==` and `hash` declare their effects, as String's do. Without that, each caller has to assume that
+    // they free objects, and retains both strings and whatever holds them around the call.
+
+    @_effects(readonly)
     public static func == (left: ExactName, right: ExactName) -> Bool {
         if left.text.utf8.count != right.text.utf8.count { return false }
         // Characters that are equivalent to ASCII have more bytes, so one side decides.
@@ -20,7 +23,7 @@ public struct ExactName: Hashable, Comparable, Sendable {
             ? precedes(left.text, right.text) : left.text.utf8.lexicographicallyPrecedes(right.text.utf8)
     }
 
-    @inlinable
+    @_effects(releasenone)
     public func hash(into hasher: inout Hasher) {
         if isASCII { return text.hash(into: &hasher) }
         for byte in text.utf8 { hasher.combine(byte) }
@@ -32,8 +35,7 @@ public struct ExactName: Hashable, Comparable, Sendable {
     public func wasSame(as other: ExactName) -> Bool { areEquivalent(text, other.text) }
 
     /// Reads a flag of the string; the bytes only if the flag is not set.
-    @inlinable
-    var isASCII: Bool {
+    private var isASCII: Bool {
         var span = text.utf8Span
         return span.isKnownASCII || span.checkForASCII()
     }
@@ -41,7 +43,6 @@ public struct ExactName: Hashable, Comparable, Sendable {
 
 // Generic, so that they reach the standard library's operators.
 
-@inlinable
-func areEquivalent<Value: Equatable>(_ left: Value, _ right: Value) -> Bool { left == right }
+private func areEquivalent<Value: Equatable>(_ left: Value, _ right: Value) -> Bool { left == right }
 
 private func precedes<Value: Comparable>(_ left: Value, _ right: Value) -> Bool { left < right }
