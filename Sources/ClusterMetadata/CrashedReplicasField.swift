@@ -1,16 +1,13 @@
 public import KafkaProtocol
 internal import RecordFormat
 
-/// A tagged field of dmq's own in PartitionRecord and PartitionChangeRecord, which Kafka skips. For each
-/// crashed replica, big endian:
+/// The value of the field has for each crashed replica, big endian:
 ///
 ///     bytes  content
 ///     4      node ID
 ///     4      leader epoch of the last record
 ///     8      log end offset; -1: not reported
-public enum CrashedReplicasField {
-    private static let tag: UInt32 = 10_000
-
+extension CrashedReplicasField {
     /// The field that lists these replicas, in place of those listed before.
     public static func make(_ replicas: [CrashedReplica]) -> UnknownTaggedField {
         var writer = ByteWriter()
@@ -19,12 +16,12 @@ public enum CrashedReplicasField {
             writer.write(replica.logEnd?.epoch.rawValue ?? -1)
             writer.write(replica.logEnd?.offset.rawValue ?? -1)
         }
-        return UnknownTaggedField(tag: tag, bytes: writer.bytes)
+        return make(bytes: writer.bytes)
     }
 
     /// Nil without the field.
     static func read(_ fields: [UnknownTaggedField]) -> [CrashedReplica]? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
+        guard let bytes = bytes(in: fields) else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         var replicas: [CrashedReplica] = []
         while let nodeID = try? reader.read(Int32.self), let epoch = try? reader.read(Int32.self),

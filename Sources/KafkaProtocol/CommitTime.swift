@@ -1,23 +1,19 @@
-/// When an offset was committed. dmq's coordinators add it to the partitions of an OffsetFetch response if
-/// the group in the request has the same tagged field, which is then empty.
-///
-/// The value has 8 bytes: milliseconds since 1970.
+/// When an offset was committed. dmq's coordinators add `CommitTimeField` to the partitions of an OffsetFetch
+/// response if the group in the request has `CommitTimeQuestionField`.
 public enum CommitTime {
-    private static let tag: UInt32 = 10_000
-
     /// For a group in a request.
-    public static let question = UnknownTaggedField(tag: tag, bytes: [])
+    public static let question = CommitTimeQuestionField.make()
 
     /// Whether the group in a request has the field.
     public static func isAsked(_ fields: [UnknownTaggedField]) -> Bool {
-        fields.contains { $0.tag == tag }
+        CommitTimeQuestionField.isPresent(in: fields)
     }
 
     /// For a partition in a response.
     public static func field(_ milliseconds: Int64) -> UnknownTaggedField {
-        UnknownTaggedField(tag: tag, number: milliseconds)
+        CommitTimeField.make(milliseconds)
     }
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
-    public static func read(_ fields: [UnknownTaggedField]) -> Int64? { fields.number(tag: tag) }
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? { CommitTimeField.read(fields) }
 }

@@ -35,8 +35,6 @@ public struct FollowerReport: Sendable, Hashable {
     /// consumer.
     public static let replicaID: Int32 = -2
 
-    private static let tag: UInt32 = 10_000
-
     public init(
         logStartOffset: Offset, logEndOffset: Offset, neededInSyncReplicas: Int32, followers: [Follower]
     ) {
@@ -48,7 +46,7 @@ public struct FollowerReport: Sendable, Hashable {
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
     public init?(_ fields: [UnknownTaggedField]) {
-        guard let bytes = fields.first(where: { $0.tag == Self.tag })?.bytes else { return nil }
+        guard let bytes = FollowerReportField.bytes(in: fields) else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         do {
             logStartOffset = Offset(try reader.read(Int64.self))
@@ -78,7 +76,7 @@ public struct FollowerReport: Sendable, Hashable {
             writer.write(follower.logEndOffset.rawValue)
             writer.write(follower.lagMilliseconds)
         }
-        return UnknownTaggedField(tag: Self.tag, bytes: writer.bytes)
+        return FollowerReportField.make(bytes: writer.bytes)
     }
 
     /// Records that a follower lacks; nil if that is not known.

@@ -1,6 +1,6 @@
-/// What has a place in messages of several versions: the version comes with the reader and the writer.
+/// A message or a structure inside one. The reader or writer supplies the version.
 public protocol WireStructure: Equatable, Sendable {
-    /// The fewest bytes that it takes in any version: what bounds the count of a list.
+    /// The smallest encoded size in any version. The reader uses it to reject impossible list lengths.
     static var minimumByteCount: Int { get }
 
     /// Reads it field by field, leaving the reader behind it.
@@ -26,18 +26,38 @@ public protocol Message: WireStructure {
 public protocol RequestMessage: Message {
     static var apiKey: APIKey { get }
     associatedtype Response: ResponseMessage
+
+    /// The response that rejects the whole request with an error. Nil if the schema does not say how the
+    /// response reports one, see `from` in docs/wire-protocol.md.
+    func errorResponse(_ code: ErrorCode) -> Response?
+}
+
+extension RequestMessage {
+    /// Nil. The generator overrides this where the schema describes an error response.
+    public func errorResponse(_ code: ErrorCode) -> Response? { nil }
 }
 
 /// The body of a response.
 public protocol ResponseMessage: Message {
     static var apiKey: APIKey { get }
-    /// For how long a broker that a client asks too much of wants to be left alone (KIP-219), in
-    /// milliseconds; 0 too where the message has no such field.
+    /// How long the client must pause because it has exceeded a quota (KIP-219); 0 if the message has no
+    /// such field.
     var throttleTimeMilliseconds: Int32 { get }
 }
 
 extension ResponseMessage {
     public var throttleTimeMilliseconds: Int32 { 0 }
+}
+
+/// A response with a throttle time. The broker sets it, so that handlers need not deal with quotas.
+public protocol ThrottledResponse: ResponseMessage {
+    var throttleTimeMilliseconds: Int32 { get set }
+}
+
+/// A response with error codes, which the broker counts for each API.
+public protocol CodedResponse: ResponseMessage {
+    /// All error codes at any depth, `none` included. Those of a structure come before those of its lists.
+    var errorCodes: [ErrorCode] { get }
 }
 
 extension Message {

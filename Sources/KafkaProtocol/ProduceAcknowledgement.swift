@@ -2,7 +2,7 @@ public import RecordFormat
 
 /// The response to a produce request whose batches were all appended. Its bytes are those of a
 /// `ProduceResponse`, without the lists and the optional parts that most responses leave empty.
-public struct ProduceAcknowledgement: ResponseMessage {
+public struct ProduceAcknowledgement: ThrottledResponse {
     public static let name = ProduceResponse.name
     public static let versions = ProduceResponse.versions
     public static let firstFlexibleVersion = ProduceResponse.firstFlexibleVersion

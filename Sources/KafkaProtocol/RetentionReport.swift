@@ -41,7 +41,6 @@ public struct RetentionReport: Sendable, Hashable {
     public let byteCount: Int64
     public let next: Deletion?
 
-    private static let tag: UInt32 = 10_002
     private static let numberCount = 7
 
     public init(byteCount: Int64, next: Deletion?) {
@@ -51,7 +50,7 @@ public struct RetentionReport: Sendable, Hashable {
 
     /// Nil if the response has no such field, as with other brokers than dmq's.
     public init?(_ fields: [UnknownTaggedField]) {
-        guard let numbers = fields.numbers(tag: Self.tag), numbers.count == Self.numberCount else {
+        guard let numbers = RetentionReportField.numbers(in: fields), numbers.count == Self.numberCount else {
             return nil
         }
         byteCount = numbers[0]
@@ -71,6 +70,6 @@ public struct RetentionReport: Sendable, Hashable {
             next?.byteCount ?? -1, next?.largestTimestamp.rawValue ?? -1, next?.time?.rawValue ?? -1,
             next?.remainingByteCount ?? -1,
         ]
-        return UnknownTaggedField(tag: Self.tag, numbers: numbers)
+        return RetentionReportField.make(numbers: numbers)
     }
 }

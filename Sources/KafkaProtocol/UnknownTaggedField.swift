@@ -1,6 +1,7 @@
 internal import RecordFormat
 
-/// A tagged field of a newer version than this code knows: kept, and written again where it belongs.
+/// A tagged field that Kafka's schema of the structure does not have: one of a newer version, or one that dmq
+/// adds. It is kept as bytes and written again in the order of the tags.
 public struct UnknownTaggedField: Hashable, Sendable {
     public let tag: UInt32
     public let bytes: [UInt8]
@@ -26,16 +27,19 @@ public struct UnknownTaggedField: Hashable, Sendable {
 }
 
 extension [UnknownTaggedField] {
+    /// The value of the field with this tag; nil if there is none.
+    func bytes(tag: UInt32) -> [UInt8]? { first { $0.tag == tag }?.bytes }
+
     /// The number in the field with this tag; nil if there is none, or it has not eight bytes.
     public func number(tag: UInt32) -> Int64? {
-        guard let bytes = first(where: { $0.tag == tag })?.bytes, bytes.count == 8 else { return nil }
+        guard let bytes = bytes(tag: tag), bytes.count == 8 else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         return try? reader.read(Int64.self)
     }
 
     /// The whole numbers in the field with this tag; nil if there is no such field.
     public func numbers(tag: UInt32) -> [Int64]? {
-        guard let bytes = first(where: { $0.tag == tag })?.bytes else { return nil }
+        guard let bytes = bytes(tag: tag) else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         var numbers: [Int64] = []
         while let number = try? reader.read(Int64.self) { numbers.append(number) }

@@ -18,10 +18,11 @@ public enum GeneratedFiles {
                 throw SchemaError(file: path, line: 0, reason: "another API has the key \(key)")
             }
             schemas.append(schema)
-            result["\(path.dropLast(".schema".count)).swift"] = SwiftWriter.file(for: schema)
+            result["\(path.dropLast(".schema".count)).swift"] = try SwiftWriter.file(for: schema)
         }
         result["APIKey.swift"] = SwiftWriter.apiKeys(for: schemas)
         result["MessageCatalog.swift"] = SwiftWriter.catalog(for: schemas)
+        result["ExtensionFields.swift"] = try SwiftWriter.extensionFields(for: schemas)
         return result
     }
 }

@@ -72,6 +72,50 @@ public struct Field: Hashable, Sendable {
     public let isKey: Bool
     /// Whether it may be dropped silently by versions that lack it.
     public let isIgnorable: Bool
+    /// What an error response copies into it from the request; nil if it keeps its default.
+    public let source: FieldSource?
+    /// The line in the file, from 1.
+    public let line: Int
+}
+
+/// What follows `from` in a field of a response. Paths start at the element of the request that the
+/// enclosing list repeats, or at the request itself.
+public enum FieldSource: Hashable, Sendable {
+    /// `from nothing`: the list is null if it may be, and otherwise empty.
+    case nothing
+    /// `from element`: the element itself, which is a number or a string.
+    case element
+    /// `from dirs.topics`: the value at a path. Lists on the way are joined.
+    case path([String])
+    /// `from deletions.name+upsertions.name`: the distinct strings at several paths, sorted.
+    case union([[String]])
+
+    init(_ text: Substring) {
+        let paths = text.split(separator: "+").map { $0.split(separator: ".").map { String($0) } }
+        switch text {
+        case "nothing": self = .nothing
+        case "element": self = .element
+        default: self = paths.count == 1 ? .path(paths[0]) : .union(paths)
+        }
+    }
+}
+
+/// A tagged field that dmq adds to a structure. Kafka's brokers and clients skip it.
+public struct ExtensionField: Hashable, Sendable {
+    /// The bytes of the value. They have no length or count, because the tagged field has one.
+    public enum Layout: String, Hashable, Sendable {
+        case empty, int64, uint64, offset, string, bytes
+        case numbers = "[int64]"
+    }
+
+    /// Far above the tags of Kafka, which count up from 0.
+    public static let firstTag = 10_000
+
+    public let name: String
+    public let layout: Layout
+    public let tag: Int
+    /// The comment above it.
+    public let about: String
     /// The line in the file, from 1.
     public let line: Int
 }
@@ -80,6 +124,8 @@ public struct Field: Hashable, Sendable {
 public struct Structure: Hashable, Sendable {
     public let name: String
     public let fields: [Field]
+    /// The tagged fields that dmq adds.
+    public var extensionFields: [ExtensionField] = []
     /// The field whose elements or value it describes, nil for the message itself.
     public let parent: String?
     /// The versions of the message in which it occurs.

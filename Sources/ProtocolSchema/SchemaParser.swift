@@ -7,11 +7,13 @@
 //         transactionalId: string? 3+ as transactionalId = null
 //         topicData: [TopicProduceData] 0+
 //             name: string 0-12           the fields of the structure that the field above names
+//             # What it means.            the comment of the field below
+//             dmq size: int64 tag 10000   a tagged field that only dmq knows, see ExtensionField
 //         struct Shared                   a structure that several fields name, at the end of the message
 //             id: int32 0+
 //
 // A field is "name: type versions", then in any order: "null VERSIONS" (a type with ? is nullable in all its
-// versions), "as MEANING", "= DEFAULT", "tag NUMBER", "key", "ignorable".
+// versions), "as MEANING", "= DEFAULT", "tag NUMBER", "key", "ignorable", "from SOURCE" (see FieldSource).
 
 /// Why a schema cannot be read.
 public struct SchemaError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -28,6 +30,8 @@ public struct SchemaParser {
         let number: Int
         let depth: Int
         let words: [Substring]
+        /// The indented comment lines above it, joined.
+        let comment: String
     }
 
     private let file: String
@@ -43,6 +47,7 @@ public struct SchemaParser {
 
     private init(_ text: String, file: String) throws(SchemaError) {
         self.file = file
+        var comment: [Substring] = []
         for (index, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             if line.hasPrefix("#") {
                 about.append(line.drop { $0 == "#" || $0 == " " })
@@ -50,12 +55,18 @@ public struct SchemaParser {
             }
             let words = line.split(separator: " ")
             if words.isEmpty { continue }
+            if words[0] == "#" {
+                comment += words.dropFirst()
+                continue
+            }
             let indentation = line.prefix { $0 == " " }.count
             if indentation % 4 != 0 {
                 throw SchemaError(
                     file: file, line: index + 1, reason: "indented by \(indentation), not by fours")
             }
-            lines.append(Line(number: index + 1, depth: indentation / 4, words: words))
+            let text = comment.joined(separator: " ")
+            lines.append(Line(number: index + 1, depth: indentation / 4, words: words, comment: text))
+            comment = []
         }
     }
 
@@ -125,7 +136,13 @@ public struct SchemaParser {
         let place = result.count
         result.append(Structure(name: name, fields: [], parent: parent, versions: versions))
         var fields: [Field] = []
+        var extensionFields: [ExtensionField] = []
         while let line = current, line.depth == depth, line.words[0] != "struct" {
+            if line.words[0] == "dmq" {
+                extensionFields.append(try extensionField(line))
+                next += 1
+                continue
+            }
             let field = try field(line)
             if fields.contains(where: { $0.name == field.name }) {
                 throw failure(line, "there are two fields \(field.name)")
@@ -140,7 +157,21 @@ public struct SchemaParser {
                     inner, parent: field.name, versions: field.versions, depth: depth + 1, into: &result)
             }
         }
-        result[place] = Structure(name: name, fields: fields, parent: parent, versions: versions)
+        result[place] = Structure(
+            name: name, fields: fields, extensionFields: extensionFields, parent: parent, versions: versions)
+    }
+
+    private func extensionField(_ line: Line) throws(SchemaError) -> ExtensionField {
+        let words = line.words
+        guard words.count == 5, words[1].hasSuffix(":"), words[3] == "tag", let tag = Int(words[4]),
+            let layout = ExtensionField.Layout(rawValue: String(words[2]))
+        else { throw failure(line, "a field of dmq is \"dmq name: layout tag NUMBER\"") }
+        if tag < ExtensionField.firstTag {
+            throw failure(line, "the tags of dmq begin at \(ExtensionField.firstTag)")
+        }
+        return ExtensionField(
+            name: String(words[1].dropLast()), layout: layout, tag: tag, about: line.comment,
+            line: line.number)
     }
 
     private func field(_ line: Line) throws(SchemaError) -> Field {
@@ -153,10 +184,12 @@ public struct SchemaParser {
             type.removeLast()
             nullable = versions
         }
-        var (meaning, defaultText, tag): (FieldMeaning?, String?, Int?)
+        var (meaning, defaultText, tag, source): (FieldMeaning?, String?, Int?, FieldSource?)
         var (isKey, isIgnorable) = (false, false)
         while let word = words.popFirst() {
+            let isLast = words.isEmpty
             switch word {
+            case "from" where !isLast: source = FieldSource(words.removeFirst())
             case "key": isKey = true
             case "ignorable": isIgnorable = true
             case "=": defaultText = words.popFirst().map { String($0) }
@@ -173,7 +206,7 @@ public struct SchemaParser {
         return Field(
             name: String(first.dropLast()), type: try fieldType(type, line), versions: versions,
             nullable: nullable, meaning: meaning, defaultText: defaultText, tag: tag, isKey: isKey,
-            isIgnorable: isIgnorable, line: line.number)
+            isIgnorable: isIgnorable, source: source, line: line.number)
     }
 
     private func fieldType(_ text: Substring, _ line: Line) throws(SchemaError) -> FieldType {
@@ -187,7 +220,7 @@ public struct SchemaParser {
         return .structure(String(text))
     }
 
-    /// Every structure that is named has fields, and tags are 0, 1, 2 ... in flexible versions only.
+    /// Checks that each named structure has fields, and that tags are unique and in flexible versions only.
     private func check(_ message: MessageSchema, _ head: Line) throws(SchemaError) {
         for structure in message.structures {
             for field in structure.fields {
@@ -198,7 +231,15 @@ public struct SchemaParser {
                     throw failure(head, "\(field.name) is tagged in a version that is not flexible")
                 }
             }
-            let tags = structure.fields.compactMap(\.tag)
+            if let field = structure.extensionFields.first,
+                !message.isFlexible(message.occurrence(of: structure).upperBound)
+            {
+                throw failure(head, "\(field.name) is tagged, but \(structure.name) has no flexible version")
+            }
+            if message.kind != .response, let field = structure.fields.first(where: { $0.source != nil }) {
+                throw failure(head, "\(field.name) has \"from\", which is for responses")
+            }
+            let tags = structure.fields.compactMap(\.tag) + structure.extensionFields.map(\.tag)
             if Set(tags).count != tags.count { throw failure(head, "\(structure.name) has a tag twice") }
         }
     }

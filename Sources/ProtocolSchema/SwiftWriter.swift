@@ -19,7 +19,7 @@ public struct SwiftWriter {
     ]
 
     /// The whole file for one schema.
-    public static func file(for schema: Schema) -> String {
+    public static func file(for schema: Schema) throws(SchemaError) -> String {
         var writer = SwiftWriter()
         writer.isOptimized = optimizedSchemas.contains(schema.name)
         writer.add("// swift-format-ignore-file")
@@ -30,6 +30,7 @@ public struct SwiftWriter {
             writer.add("")
             writer.message(message, of: schema)
         }
+        if schema.kind == .api { try writer.responseExtensions(of: schema) }
         if writer.lines.count > 480 {
             writer.lines.insert("// This file is long because the message has many fields.", at: 2)
         }
@@ -212,7 +213,7 @@ public struct SwiftWriter {
 
     // MARK: - Functions
 
-    private mutating func function(_ head: String, _ body: (inout SwiftWriter) -> Void) {
+    mutating func function(_ head: String, _ body: (inout SwiftWriter) -> Void) {
         if !isOptimized { add("@_optimize(none)") }
         block(head, body)
     }

@@ -1,5 +1,4 @@
 import Base
-import Foundation
 import KafkaProtocol
 import LogStorage
 import RecordFormat
@@ -182,27 +181,5 @@ struct MetricsTests {
         let many = [Offset](repeating: .zero, count: 2 * UnreadRecordsField.limit)
         #expect(
             UnreadRecordsField.readOffsets([UnreadRecordsField.make(many)]).count == UnreadRecordsField.limit)
-    }
-
-    @Test("the errors of all responses that are served are counted")
-    func codedResponses() throws {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Sources")
-        let generated = folder.appending(path: "KafkaProtocol/Generated")
-        var expected: Set<String> = []
-        let files = try FileManager.default.contentsOfDirectory(atPath: generated.path)
-        for file in files where file.hasSuffix(".swift") {
-            let text = try String(contentsOf: generated.appending(path: file), encoding: .utf8)
-            guard let response = text.firstRange(of: /public struct \w+: ResponseMessage/),
-                let key = text.firstMatch(of: /public static let apiKey = APIKey\.(\w+)/)?.1,
-                APITable.served.contains(where: { "\($0.key)" == key }),
-                text[response.lowerBound...].contains(/public var \w*rrorCode: ErrorCode/)
-            else { continue }
-            expected.insert(String(text[response].split(separator: " ")[2].dropLast()))
-        }
-        let list = try String(
-            contentsOf: folder.appending(path: "Broker/Metrics/CodedResponse.swift"), encoding: .utf8)
-        let listed = list.matches(of: /extension (\w+): (?:SingleCode|Coded)Response/).map { String($0.1) }
-        #expect(expected.symmetricDifference(listed).sorted() == [])
-        #expect(expected.count > 60)
     }
 }

@@ -1,6 +1,5 @@
 import Base
 import ClusterMetadata
-import Foundation
 import SystemIO
 import Testing
 
@@ -122,26 +121,5 @@ struct RateMeterTests {
             #expect(found?.perSecond == expected[kind]?.0)
             #expect(found?.scope == expected[kind]?.1)
         }
-    }
-
-    @Test("All responses that can tell of a pause are known for it")
-    func responses() throws {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Sources")
-        let files = try ["KafkaProtocol", "KafkaProtocol/Generated"].flatMap { name in
-            let place = folder.appending(path: name)
-            return try FileManager.default.contentsOfDirectory(atPath: place.path)
-                .map { place.appending(path: $0) }
-        }
-        var expected: [String] = []
-        for file in files where file.pathExtension == "swift" {
-            let text = try String(contentsOf: file, encoding: .utf8)
-            guard let name = text.firstMatch(of: /public struct (\w+): ResponseMessage/)?.1 else { continue }
-            if text.contains("public var throttleTimeMilliseconds: Int32") { expected.append(String(name)) }
-        }
-        let list = folder.appending(path: "Broker/Quotas/ThrottledResponse.swift")
-        let text = try String(contentsOf: list, encoding: .utf8)
-        let listed = text.matches(of: /extension (\w+): ThrottledResponse/).map { String($0.1) }
-        #expect(listed.sorted() == expected.sorted())
-        #expect(expected.count > 70)
     }
 }

@@ -38,16 +38,3 @@ extension LaneCore {
         return Array(writer.bytes[MessageWriter.lengthPrefixByteCount...])
     }
 }
-
-/// A tagged field of dmq's own in the response to an Envelope: the offset up to which the controller's node
-/// had the metadata when it answered. The forwarding node waits until it has them too, so that a client finds
-/// what it has created. Kafka's nodes skip the field.
-enum MetadataOffsetField {
-    private static let tag: UInt32 = 10_000
-
-    static func make(_ offset: Offset) -> UnknownTaggedField {
-        UnknownTaggedField(tag: tag, number: offset.rawValue)
-    }
-
-    static func read(_ fields: [UnknownTaggedField]) -> Offset? { fields.number(tag: tag).map { Offset($0) } }
-}

@@ -96,19 +96,17 @@ final class LogEndReporter: @unchecked Sendable {
 
 /// A `LogEndReport` as a tagged field in a partition of AlterPartition: the leader epoch in four bytes, the
 /// offset in eight, big endian, and a byte that is 1 if the report is overdue.
-enum LogEndField {
-    private static let tag: UInt32 = 10_000
-
+extension LogEndField {
     static func make(_ report: LogEndReport) -> UnknownTaggedField {
         var writer = ByteWriter()
         writer.write(report.logEnd.epoch.rawValue)
         writer.write(report.logEnd.offset.rawValue)
         writer.write(UInt8(report.isOverdue ? 1 : 0))
-        return UnknownTaggedField(tag: tag, bytes: writer.bytes)
+        return make(bytes: writer.bytes)
     }
 
     static func read(_ fields: [UnknownTaggedField]) -> LogEndReport? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
+        guard let bytes = bytes(in: fields) else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         guard let epoch = try? reader.read(Int32.self), let offset = try? reader.read(Int64.self),
             let flag = try? reader.read(UInt8.self), offset >= 0

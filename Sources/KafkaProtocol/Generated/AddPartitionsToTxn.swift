@@ -433,3 +433,25 @@ public struct AddPartitionsToTxnResponse: ResponseMessage {
         }
     }
 }
+
+extension AddPartitionsToTxnResponse: ThrottledResponse {}
+
+extension AddPartitionsToTxnResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in resultsByTopicV3AndBelow {
+            for item2 in item1.resultsByPartition {
+                codes.append(item2.partitionErrorCode)
+            }
+        }
+        for item1 in resultsByTransaction {
+            for item2 in item1.topicResults {
+                for item3 in item2.resultsByPartition {
+                    codes.append(item3.partitionErrorCode)
+                }
+            }
+        }
+        return codes
+    }
+}

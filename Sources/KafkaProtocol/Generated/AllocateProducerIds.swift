@@ -103,3 +103,23 @@ public struct AllocateProducerIDsResponse: ResponseMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 }
+
+extension AllocateProducerIDsResponse: ThrottledResponse {}
+
+extension AllocateProducerIDsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension AllocateProducerIDsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

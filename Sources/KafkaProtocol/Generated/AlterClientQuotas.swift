@@ -349,3 +349,36 @@ public struct AlterClientQuotasResponse: ResponseMessage {
         }
     }
 }
+
+extension AlterClientQuotasResponse: ThrottledResponse {}
+
+extension AlterClientQuotasResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in entries {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension AlterClientQuotasRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.entries = self.entries.map { asked1 in
+            var result1 = Response.EntryData()
+            result1.errorCode = code
+            result1.errorMessage = code.message
+            result1.entity = asked1.entity.map { asked2 in
+                var result2 = Response.EntityData()
+                result2.entityType = asked2.entityType
+                result2.entityName = asked2.entityName
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

@@ -266,3 +266,15 @@ public struct AlterConfigsResponse: ResponseMessage {
         }
     }
 }
+
+extension AlterConfigsResponse: ThrottledResponse {}
+
+extension AlterConfigsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in responses {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

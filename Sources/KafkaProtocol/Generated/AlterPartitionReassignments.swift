@@ -316,3 +316,41 @@ public struct AlterPartitionReassignmentsResponse: ResponseMessage {
         }
     }
 }
+
+extension AlterPartitionReassignmentsResponse: ThrottledResponse {}
+
+extension AlterPartitionReassignmentsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in responses {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension AlterPartitionReassignmentsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        response.responses = self.topics.map { asked1 in
+            var result1 = Response.ReassignableTopicResponse()
+            result1.name = asked1.name
+            result1.partitions = asked1.partitions.map { asked2 in
+                var result2 = Response.ReassignablePartitionResponse()
+                result2.partitionIndex = asked2.partitionIndex
+                result2.errorCode = code
+                result2.errorMessage = code.message
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

@@ -285,3 +285,37 @@ public struct AlterReplicaLogDirsResponse: ResponseMessage {
         }
     }
 }
+
+extension AlterReplicaLogDirsResponse: ThrottledResponse {}
+
+extension AlterReplicaLogDirsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension AlterReplicaLogDirsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.results = self.dirs.flatMap({ $0.topics }).map { asked1 in
+            var result1 = Response.AlterReplicaLogDirTopicResult()
+            result1.topicName = asked1.name
+            result1.partitions = asked1.partitions.map { asked2 in
+                var result2 = Response.AlterReplicaLogDirPartitionResult()
+                result2.partitionIndex = asked2
+                result2.errorCode = code
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

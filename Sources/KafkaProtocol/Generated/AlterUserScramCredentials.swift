@@ -244,3 +244,32 @@ public struct AlterUserScramCredentialsResponse: ResponseMessage {
         }
     }
 }
+
+extension AlterUserScramCredentialsResponse: ThrottledResponse {}
+
+extension AlterUserScramCredentialsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension AlterUserScramCredentialsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        let names1 = self.deletions.map({ $0.name }) + self.upsertions.map({ $0.name })
+        response.results = NameSet(names1).sorted().map { asked1 in
+            var result1 = Response.AlterUserScramCredentialsResult()
+            result1.user = asked1
+            result1.errorCode = code
+            result1.errorMessage = code.message
+            return result1
+        }
+        return response
+    }
+}

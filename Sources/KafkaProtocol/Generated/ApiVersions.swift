@@ -312,3 +312,23 @@ public struct APIVersionsResponse: ResponseMessage {
         }
     }
 }
+
+extension APIVersionsResponse: ThrottledResponse {}
+
+extension APIVersionsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension APIVersionsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

@@ -369,3 +369,30 @@ public struct AssignReplicasToDirsResponse: ResponseMessage {
         }
     }
 }
+
+extension AssignReplicasToDirsResponse: ThrottledResponse {}
+
+extension AssignReplicasToDirsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in directories {
+            for item2 in item1.topics {
+                for item3 in item2.partitions {
+                    codes.append(item3.errorCode)
+                }
+            }
+        }
+        return codes
+    }
+}
+
+extension AssignReplicasToDirsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

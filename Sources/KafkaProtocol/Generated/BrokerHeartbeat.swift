@@ -171,3 +171,23 @@ public struct BrokerHeartbeatResponse: ResponseMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 }
+
+extension BrokerHeartbeatResponse: ThrottledResponse {}
+
+extension BrokerHeartbeatResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension BrokerHeartbeatRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

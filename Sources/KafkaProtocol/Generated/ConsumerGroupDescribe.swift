@@ -386,3 +386,15 @@ public struct ConsumerGroupDescribeResponse: ResponseMessage {
         }
     }
 }
+
+extension ConsumerGroupDescribeResponse: ThrottledResponse {}
+
+extension ConsumerGroupDescribeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in groups {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

@@ -316,3 +316,24 @@ public struct ConsumerGroupHeartbeatResponse: ResponseMessage {
         }
     }
 }
+
+extension ConsumerGroupHeartbeatResponse: ThrottledResponse {}
+
+extension ConsumerGroupHeartbeatResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ConsumerGroupHeartbeatRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

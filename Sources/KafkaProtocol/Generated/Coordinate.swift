@@ -379,3 +379,24 @@ public struct CoordinateResponse: ResponseMessage {
         }
     }
 }
+
+extension CoordinateResponse: ThrottledResponse {}
+
+extension CoordinateResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension CoordinateRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -228,3 +228,30 @@ public struct CreateACLsResponse: ResponseMessage {
         }
     }
 }
+
+extension CreateACLsResponse: ThrottledResponse {}
+
+extension CreateACLsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension CreateACLsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.results = self.creations.map { _ in
+            var result1 = Response.ACLCreationResult()
+            result1.errorCode = code
+            result1.errorMessage = code.message
+            return result1
+        }
+        return response
+    }
+}

@@ -260,3 +260,15 @@ public struct CreatePartitionsResponse: ResponseMessage {
         }
     }
 }
+
+extension CreatePartitionsResponse: ThrottledResponse {}
+
+extension CreatePartitionsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

@@ -454,3 +454,16 @@ public struct CreateTopicsResponse: ResponseMessage {
         }
     }
 }
+
+extension CreateTopicsResponse: ThrottledResponse {}
+
+extension CreateTopicsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            codes.append(item1.errorCode)
+            codes.append(item1.topicConfigErrorCode)
+        }
+        return codes
+    }
+}

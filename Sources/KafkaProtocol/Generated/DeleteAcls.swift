@@ -340,3 +340,33 @@ public struct DeleteACLsResponse: ResponseMessage {
         }
     }
 }
+
+extension DeleteACLsResponse: ThrottledResponse {}
+
+extension DeleteACLsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in filterResults {
+            codes.append(item1.errorCode)
+            for item2 in item1.matchingACLs {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension DeleteACLsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.filterResults = self.filters.map { _ in
+            var result1 = Response.DeleteACLsFilterResult()
+            result1.errorCode = code
+            result1.errorMessage = code.message
+            return result1
+        }
+        return response
+    }
+}

@@ -139,3 +139,15 @@ public struct DeleteGroupsResponse: ResponseMessage {
         }
     }
 }
+
+extension DeleteGroupsResponse: ThrottledResponse {}
+
+extension DeleteGroupsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

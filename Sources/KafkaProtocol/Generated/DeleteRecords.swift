@@ -301,3 +301,17 @@ public struct DeleteRecordsResponse: ResponseMessage {
         }
     }
 }
+
+extension DeleteRecordsResponse: ThrottledResponse {}
+
+extension DeleteRecordsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

@@ -203,3 +203,27 @@ public struct DeleteShareGroupOffsetsResponse: ResponseMessage {
         }
     }
 }
+
+extension DeleteShareGroupOffsetsResponse: ThrottledResponse {}
+
+extension DeleteShareGroupOffsetsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in responses {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension DeleteShareGroupOffsetsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

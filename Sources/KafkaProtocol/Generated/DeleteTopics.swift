@@ -224,3 +224,15 @@ public struct DeleteTopicsResponse: ResponseMessage {
         }
     }
 }
+
+extension DeleteTopicsResponse: ThrottledResponse {}
+
+extension DeleteTopicsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in responses {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

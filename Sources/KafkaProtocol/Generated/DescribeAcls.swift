@@ -288,3 +288,24 @@ public struct DescribeACLsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeACLsResponse: ThrottledResponse {}
+
+extension DescribeACLsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension DescribeACLsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

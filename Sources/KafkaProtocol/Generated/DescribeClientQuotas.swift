@@ -308,3 +308,25 @@ public struct DescribeClientQuotasResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeClientQuotasResponse: ThrottledResponse {}
+
+extension DescribeClientQuotasResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension DescribeClientQuotasRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        response.entries = nil
+        return response
+    }
+}

@@ -232,3 +232,24 @@ public struct DescribeClusterResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeClusterResponse: ThrottledResponse {}
+
+extension DescribeClusterResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension DescribeClusterRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -411,3 +411,15 @@ public struct DescribeConfigsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeConfigsResponse: ThrottledResponse {}
+
+extension DescribeConfigsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

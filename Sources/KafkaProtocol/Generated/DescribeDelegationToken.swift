@@ -318,3 +318,23 @@ public struct DescribeDelegationTokenResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeDelegationTokenResponse: ThrottledResponse {}
+
+extension DescribeDelegationTokenResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension DescribeDelegationTokenRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

@@ -293,3 +293,15 @@ public struct DescribeGroupsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeGroupsResponse: ThrottledResponse {}
+
+extension DescribeGroupsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in groups {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

@@ -343,3 +343,27 @@ public struct DescribeLogDirsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeLogDirsResponse: ThrottledResponse {}
+
+extension DescribeLogDirsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension DescribeLogDirsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.results = []
+        return response
+    }
+}

@@ -306,3 +306,17 @@ public struct DescribeProducersResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeProducersResponse: ThrottledResponse {}
+
+extension DescribeProducersResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

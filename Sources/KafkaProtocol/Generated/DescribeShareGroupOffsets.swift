@@ -365,3 +365,20 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeShareGroupOffsetsResponse: ThrottledResponse {}
+
+extension DescribeShareGroupOffsetsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in groups {
+            codes.append(item1.errorCode)
+            for item2 in item1.topics {
+                for item3 in item2.partitions {
+                    codes.append(item3.errorCode)
+                }
+            }
+        }
+        return codes
+    }
+}

@@ -391,3 +391,18 @@ public struct DescribeTopicPartitionsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeTopicPartitionsResponse: ThrottledResponse {}
+
+extension DescribeTopicPartitionsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            codes.append(item1.errorCode)
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

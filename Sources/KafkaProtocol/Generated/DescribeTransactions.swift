@@ -221,3 +221,15 @@ public struct DescribeTransactionsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeTransactionsResponse: ThrottledResponse {}
+
+extension DescribeTransactionsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in transactionStates {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

@@ -241,3 +241,33 @@ public struct DescribeUserScramCredentialsResponse: ResponseMessage {
         }
     }
 }
+
+extension DescribeUserScramCredentialsResponse: ThrottledResponse {}
+
+extension DescribeUserScramCredentialsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension DescribeUserScramCredentialsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        response.results = (self.users ?? []).map { _ in
+            var result1 = Response.DescribeUserScramCredentialsResult()
+            result1.errorCode = code
+            result1.errorMessage = code.message
+            return result1
+        }
+        return response
+    }
+}

@@ -279,3 +279,40 @@ public struct ElectLeadersResponse: ResponseMessage {
         }
     }
 }
+
+extension ElectLeadersResponse: ThrottledResponse {}
+
+extension ElectLeadersResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in replicaElectionResults {
+            for item2 in item1.partitionResult {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension ElectLeadersRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.replicaElectionResults = (self.topicPartitions ?? []).map { asked1 in
+            var result1 = Response.ReplicaElectionResult()
+            result1.topic = asked1.topic
+            result1.partitionResult = asked1.partitions.map { asked2 in
+                var result2 = Response.PartitionResult()
+                result2.partitionID = asked2
+                result2.errorCode = code
+                result2.errorMessage = code.message
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

@@ -96,3 +96,21 @@ public struct EnvelopeResponse: ResponseMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 }
+
+extension EnvelopeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension EnvelopeRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

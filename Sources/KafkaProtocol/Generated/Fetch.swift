@@ -855,3 +855,18 @@ public struct FetchResponse: ResponseMessage {
         }
     }
 }
+
+extension FetchResponse: ThrottledResponse {}
+
+extension FetchResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in responses {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

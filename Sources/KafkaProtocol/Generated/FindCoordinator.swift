@@ -257,3 +257,16 @@ public struct FindCoordinatorResponse: ResponseMessage {
         }
     }
 }
+
+extension FindCoordinatorResponse: ThrottledResponse {}
+
+extension FindCoordinatorResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in coordinators {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

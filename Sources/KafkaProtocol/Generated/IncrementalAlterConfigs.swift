@@ -273,3 +273,15 @@ public struct IncrementalAlterConfigsResponse: ResponseMessage {
         }
     }
 }
+
+extension IncrementalAlterConfigsResponse: ThrottledResponse {}
+
+extension IncrementalAlterConfigsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in responses {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

@@ -276,3 +276,15 @@ public struct InitializeShareGroupStateResponse: ResponseMessage {
         }
     }
 }
+
+extension InitializeShareGroupStateResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in results {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

@@ -322,3 +322,23 @@ public struct JoinGroupResponse: ResponseMessage {
         }
     }
 }
+
+extension JoinGroupResponse: ThrottledResponse {}
+
+extension JoinGroupResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension JoinGroupRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

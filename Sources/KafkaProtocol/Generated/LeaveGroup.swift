@@ -243,3 +243,26 @@ public struct LeaveGroupResponse: ResponseMessage {
         }
     }
 }
+
+extension LeaveGroupResponse: ThrottledResponse {}
+
+extension LeaveGroupResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in members {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension LeaveGroupRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

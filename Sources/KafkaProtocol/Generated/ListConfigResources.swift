@@ -143,3 +143,23 @@ public struct ListConfigResourcesResponse: ResponseMessage {
         }
     }
 }
+
+extension ListConfigResourcesResponse: ThrottledResponse {}
+
+extension ListConfigResourcesResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ListConfigResourcesRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

@@ -182,3 +182,23 @@ public struct ListGroupsResponse: ResponseMessage {
         }
     }
 }
+
+extension ListGroupsResponse: ThrottledResponse {}
+
+extension ListGroupsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ListGroupsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

@@ -338,3 +338,17 @@ public struct ListOffsetsResponse: ResponseMessage {
         }
     }
 }
+
+extension ListOffsetsResponse: ThrottledResponse {}
+
+extension ListOffsetsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

@@ -254,3 +254,34 @@ public struct ListPartitionReassignmentsResponse: ResponseMessage {
         }
     }
 }
+
+extension ListPartitionReassignmentsResponse: ThrottledResponse {}
+
+extension ListPartitionReassignmentsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ListPartitionReassignmentsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        response.topics = (self.topics ?? []).map { asked1 in
+            var result1 = Response.OngoingTopicReassignment()
+            result1.name = asked1.name
+            result1.partitions = asked1.partitionIndexes.map { asked2 in
+                var result2 = Response.OngoingPartitionReassignment()
+                result2.partitionIndex = asked2
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

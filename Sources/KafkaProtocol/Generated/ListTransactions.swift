@@ -184,3 +184,23 @@ public struct ListTransactionsResponse: ResponseMessage {
         }
     }
 }
+
+extension ListTransactionsResponse: ThrottledResponse {}
+
+extension ListTransactionsResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ListTransactionsRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

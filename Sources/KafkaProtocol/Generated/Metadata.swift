@@ -414,3 +414,19 @@ public struct MetadataResponse: ResponseMessage {
         }
     }
 }
+
+extension MetadataResponse: ThrottledResponse {}
+
+extension MetadataResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in topics {
+            codes.append(item1.errorCode)
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

@@ -333,3 +333,17 @@ public struct OffsetCommitResponse: ResponseMessage {
         }
     }
 }
+
+extension OffsetCommitResponse: ThrottledResponse {}
+
+extension OffsetCommitResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

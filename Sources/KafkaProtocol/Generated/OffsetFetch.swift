@@ -604,3 +604,26 @@ public struct OffsetFetchResponse: ResponseMessage {
         }
     }
 }
+
+extension OffsetFetchResponse: ThrottledResponse {}
+
+extension OffsetFetchResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        for item1 in groups {
+            codes.append(item1.errorCode)
+            for item2 in item1.topics {
+                for item3 in item2.partitions {
+                    codes.append(item3.errorCode)
+                }
+            }
+        }
+        return codes
+    }
+}

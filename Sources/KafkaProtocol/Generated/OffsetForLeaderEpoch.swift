@@ -323,3 +323,17 @@ public struct OffsetForLeaderEpochResponse: ResponseMessage {
         }
     }
 }
+
+extension OffsetForLeaderEpochResponse: ThrottledResponse {}
+
+extension OffsetForLeaderEpochResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

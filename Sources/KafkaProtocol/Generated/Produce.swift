@@ -495,3 +495,17 @@ public struct ProduceResponse: ResponseMessage {
         }
     }
 }
+
+extension ProduceResponse: ThrottledResponse {}
+
+extension ProduceResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in responses {
+            for item2 in item1.partitionResponses {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

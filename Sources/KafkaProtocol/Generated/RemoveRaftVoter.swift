@@ -104,3 +104,24 @@ public struct RemoveRaftVoterResponse: ResponseMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 }
+
+extension RemoveRaftVoterResponse: ThrottledResponse {}
+
+extension RemoveRaftVoterResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension RemoveRaftVoterRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

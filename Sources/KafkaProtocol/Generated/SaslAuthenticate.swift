@@ -106,3 +106,22 @@ public struct SaslAuthenticateResponse: ResponseMessage {
         try writer.taggedFields(unknownTaggedFields)
     }
 }
+
+extension SaslAuthenticateResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension SaslAuthenticateRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -72,3 +72,21 @@ public struct SaslHandshakeResponse: ResponseMessage {
         try writer.scalars(mechanisms, "mechanisms")
     }
 }
+
+extension SaslHandshakeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension SaslHandshakeRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

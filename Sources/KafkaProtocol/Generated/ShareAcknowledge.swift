@@ -495,3 +495,29 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
         }
     }
 }
+
+extension ShareAcknowledgeResponse: ThrottledResponse {}
+
+extension ShareAcknowledgeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in responses {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension ShareAcknowledgeRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -670,3 +670,30 @@ public struct ShareFetchResponse: ResponseMessage {
         }
     }
 }
+
+extension ShareFetchResponse: ThrottledResponse {}
+
+extension ShareFetchResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in responses {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+                codes.append(item2.acknowledgeErrorCode)
+            }
+        }
+        return codes
+    }
+}
+
+extension ShareFetchRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -352,3 +352,15 @@ public struct ShareGroupDescribeResponse: ResponseMessage {
         }
     }
 }
+
+extension ShareGroupDescribeResponse: ThrottledResponse {}
+
+extension ShareGroupDescribeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in groups {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

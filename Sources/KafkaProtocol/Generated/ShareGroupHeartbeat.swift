@@ -220,3 +220,24 @@ public struct ShareGroupHeartbeatResponse: ResponseMessage {
         }
     }
 }
+
+extension ShareGroupHeartbeatResponse: ThrottledResponse {}
+
+extension ShareGroupHeartbeatResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension ShareGroupHeartbeatRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -732,3 +732,15 @@ public struct StreamsGroupDescribeResponse: ResponseMessage {
         }
     }
 }
+
+extension StreamsGroupDescribeResponse: ThrottledResponse {}
+
+extension StreamsGroupDescribeResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in groups {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}

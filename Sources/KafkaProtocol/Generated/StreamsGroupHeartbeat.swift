@@ -914,3 +914,24 @@ public struct StreamsGroupHeartbeatResponse: ResponseMessage {
         }
     }
 }
+
+extension StreamsGroupHeartbeatResponse: ThrottledResponse {}
+
+extension StreamsGroupHeartbeatResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension StreamsGroupHeartbeatRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -372,3 +372,17 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
         }
     }
 }
+
+extension TxnOffsetCommitResponse: ThrottledResponse {}
+
+extension TxnOffsetCommitResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in topics {
+            for item2 in item1.partitions {
+                codes.append(item2.errorCode)
+            }
+        }
+        return codes
+    }
+}

@@ -242,3 +242,27 @@ public struct UpdateFeaturesResponse: ResponseMessage {
         }
     }
 }
+
+extension UpdateFeaturesResponse: ThrottledResponse {}
+
+extension UpdateFeaturesResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        for item1 in results {
+            codes.append(item1.errorCode)
+        }
+        return codes
+    }
+}
+
+extension UpdateFeaturesRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        response.errorMessage = code.message
+        return response
+    }
+}

@@ -281,3 +281,23 @@ public struct UpdateRaftVoterResponse: ResponseMessage {
         }
     }
 }
+
+extension UpdateRaftVoterResponse: ThrottledResponse {}
+
+extension UpdateRaftVoterResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        codes.append(errorCode)
+        return codes
+    }
+}
+
+extension UpdateRaftVoterRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.errorCode = code
+        return response
+    }
+}

@@ -361,3 +361,42 @@ public struct WriteTxnMarkersResponse: ResponseMessage {
         }
     }
 }
+
+extension WriteTxnMarkersResponse: CodedResponse {
+    public var errorCodes: [ErrorCode] {
+        var codes: [ErrorCode] = []
+        for item1 in markers {
+            for item2 in item1.topics {
+                for item3 in item2.partitions {
+                    codes.append(item3.errorCode)
+                }
+            }
+        }
+        return codes
+    }
+}
+
+extension WriteTxnMarkersRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.markers = self.markers.map { asked1 in
+            var result1 = Response.WritableTxnMarkerResult()
+            result1.producerID = asked1.producerID
+            result1.topics = asked1.topics.map { asked2 in
+                var result2 = Response.WritableTxnMarkerTopicResult()
+                result2.name = asked2.name
+                result2.partitions = asked2.partitionIndexes.map { asked3 in
+                    var result3 = Response.WritableTxnMarkerPartitionResult()
+                    result3.partitionIndex = asked3
+                    result3.errorCode = code
+                    return result3
+                }
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}
