@@ -9,7 +9,8 @@ internal import SystemIO
 enum FetchHandler {
     static let served = [
         ServedAPI(.fetch, 4...18, .topic(.read).or(.cluster(.clusterAction)), .duringStart) {
-            (context, frame, parsed) throws(ProtocolError) in try handle(context, frame, parsed)
+            (context, frame, parsed) throws(ProtocolError) in
+            try handle(&context.broker.memory.fetchRequest, context, frame, parsed)
         }
     ]
 
@@ -18,23 +19,25 @@ enum FetchHandler {
     private static let finalEpoch: Int32 = -1
     private static let readCommitted: Int8 = 1
 
+    /// - Parameter request: the lane's memory to decode into. Exclusive access to it spares each use a copy,
+    ///   and is safe because the next request cannot begin before this function returns.
     private static func handle(
-        _ context: RequestContext, _ frame: BufferSlice, _ parsed: RequestFrame
+        _ request: inout FlatFetchRequest, _ context: RequestContext, _ frame: BufferSlice,
+        _ parsed: RequestFrame
     ) throws(ProtocolError) {
-        let memory = context.broker.memory
         let limit = context.core.configuration.requestElementCount
         try parsed.decode(
-            into: &memory.fetchRequest, from: frame.bytes, maximumElementCount: limit, names: memory.names)
-        guard QuorumMemberHandlers.isOfMetadata(memory.fetchRequest) else {
-            context.core.name(&memory.fetchRequest.topics, version: context.version)
-            return handle(memory.fetchRequest, context)
+            into: &request, from: frame.bytes, maximumElementCount: limit, names: context.broker.memory.names)
+        guard QuorumMemberHandlers.isOfMetadata(request) else {
+            context.core.name(&request.topics, version: context.version)
+            return handle(request, context)
         }
         guard context.allowsOnCluster(.clusterAction) else {
             return context.respond(FetchResponse(errorCode: .clusterAuthorizationFailed))
         }
         // The quorum needs fields that the flat request leaves out.
-        let request = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
-        QuorumMemberHandlers.answer(.fetch(request), context)
+        let whole = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
+        QuorumMemberHandlers.answer(.fetch(whole), context)
     }
 
     private static func handle(_ request: FlatFetchRequest, _ context: RequestContext) {
@@ -146,7 +149,7 @@ enum FetchHandler {
                     }
                 })
         }
-        // A topic that nobody knew by its ID may have come about since.
+        // A topic ID that was unknown at an earlier fetch may be in the metadata by now.
         for known in session.active where known.part.topic.isEmpty {
             guard let topic = context.core.metadata.topics[known.part.topicID] else { continue }
             known.part.topic = topic.name

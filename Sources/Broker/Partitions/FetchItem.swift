@@ -3,20 +3,20 @@ internal import LogStorage
 internal import RecordFormat
 internal import Replication
 
-/// What a lane has found in a partition, but for the records. It holds no references, so that a copy
-/// counts none.
+/// What a lane has found in a partition, except for the records. It holds no references, so copying it
+/// retains nothing.
 struct FetchAnswer: Sendable {
     var error = ErrorCode.none
     var highWatermark = Offset(-1)
     var lastStableOffset = Offset(-1)
     var logStartOffset = Offset(-1)
-    /// Of the records.
+    /// The size of the records.
     fileprivate(set) var byteCount = 0
     /// The partition might have got more records into the response had it come first.
     var isCrowdedOut = false
     /// Its records count for `leader.replication.throttled.rate`.
     var isThrottled = false
-    /// There are no records because that rate is exceeded for so long.
+    /// Set if the follower gets no records because that rate is exceeded: the time until it may have more.
     var throttlePause: Duration?
     /// Node ID of the replica that the consumer is to ask instead of the leader (KIP-392).
     var preferredReplica: Int32?
@@ -27,7 +27,7 @@ struct FetchAnswer: Sendable {
     var isComplete = false
     /// See `PartitionAssignment.topicNumber`.
     var topicNumber = 0
-    /// Where the client's log and this one part ways.
+    /// Where the client's log diverges from this one.
     var divergingEpoch: DivergingEpoch?
 
     @inline(__always)
@@ -46,46 +46,71 @@ struct FetchAnswer: Sendable {
         divergingEpoch = diverging
     }
 
-    /// Has to be told now, whatever the client would wait for.
+    /// Whether it needs a response now, regardless of `fetch.min.bytes`.
     @inline(__always)
     var isUrgent: Bool { error != .none || divergingEpoch != nil || preferredReplica != nil || hasDeletion }
 }
 
-/// A partition of one fetch: what is wanted, and what was found. An object, because copies of its many
-/// fields cost more than all else that is done for a small fetch.
+/// A partition of one fetch: what is requested, and what was found. A class, because copying its many fields
+/// would cost more than the rest of a small fetch. The object is reused, see `RequestMemory`.
 final class FetchItem: @unchecked Sendable {
-    // @unchecked: the lane's that reads the partition until that has finished, then the connection's.
+    // @unchecked: the partition's lane uses it during a read, and the connection's lane at all other times.
 
-    /// About the memory that one takes.
+    /// The values of one fetch. `retire` replaces them together, so none is left for the next fetch.
+    private struct Values {
+        var topicPartition = TopicPartition(topic: "", partition: 0)
+        var topicID = TopicID.none
+        var asked = FlatFetchRequest.Partition(index: 0)
+        var sessionPart: FetchSessionPart?
+        var answer = FetchAnswer(.none)
+        var slice: LogSlice?
+        var abortedTransactions: [FetchResponse.AbortedTransaction]?
+        var reason: String?
+    }
+
+    /// The approximate size of the object.
     static let memoryByteCount = 320
 
-    // The fields of a `FetchPart`, apart: reading one of a structure with a string copies all.
-    private(set) var topicPartition = TopicPartition(topic: "", partition: 0)
-    private(set) var topicID = TopicID.none
-    private(set) var asked = FlatFetchRequest.Partition(index: 0)
+    /// Accessed one field at a time: a copy of the whole would retain all its references.
+    private var values = Values()
+
+    var topicPartition: TopicPartition { values.topicPartition }
+    var topicID: TopicID { values.topicID }
+    var asked: FlatFetchRequest.Partition { values.asked }
     /// Nil without a session.
-    private(set) var sessionPart: FetchSessionPart?
+    var sessionPart: FetchSessionPart? { values.sessionPart }
+    var slice: LogSlice? { values.slice }
 
-    var answer = FetchAnswer(.none)
-    private(set) var slice: LogSlice?
+    var answer: FetchAnswer {
+        @inline(__always) get { values.answer }
+        @inline(__always) _modify { yield &values.answer }
+    }
+
     /// Nil with `read_uncommitted`.
-    var abortedTransactions: [FetchResponse.AbortedTransaction]?
-    /// For the log, if the answer is an error.
-    var reason: String?
+    var abortedTransactions: [FetchResponse.AbortedTransaction]? {
+        get { values.abortedTransactions }
+        set { values.abortedTransactions = newValue }
+    }
 
-    /// Takes up a partition, with nothing found yet.
+    /// For the log, if the answer is an error.
+    var reason: String? {
+        get { values.reason }
+        set { values.reason = newValue }
+    }
+
+    /// Sets the partition of a new or retired item.
     @inline(__always)
     func begin(_ part: FetchPart, of sessionPart: FetchSessionPart?) {
-        topicPartition = part.topicPartition
-        topicID = part.topicID
-        asked = part.asked
-        self.sessionPart = sessionPart
+        values.topicPartition = part.topicPartition
+        values.topicID = part.topicID
+        values.asked = part.asked
+        values.sessionPart = sessionPart
     }
 
     /// Replaces all that was found with an answer without records.
     func take(_ answer: FetchAnswer) {
         self.answer = answer
-        slice = nil
+        values.slice = nil
         abortedTransactions = nil
     }
 
@@ -97,18 +122,18 @@ final class FetchItem: @unchecked Sendable {
         answer.lastStableOffset = read.lastStableOffset
         answer.logStartOffset = read.logStartOffset
         answer.byteCount = read.slice?.byteCount ?? 0
-        slice = read.slice
+        values.slice = read.slice
     }
 
     /// The response has no room for the records.
     func dropRecords() {
-        slice = nil
+        values.slice = nil
         answer.byteCount = 0
         answer.isCrowdedOut = true
         if abortedTransactions != nil { abortedTransactions = [] }
     }
 
-    /// What the client is told, but for where the records are.
+    /// The partition in the response, without the location of its records.
     @inline(__always)
     var told: FetchedPartitions.Partition {
         var told = FetchedPartitions.Partition(
@@ -126,11 +151,9 @@ final class FetchItem: @unchecked Sendable {
         return told
     }
 
-    /// Leaves the item to a later fetch. It must not keep a deleted segment open meanwhile.
+    /// Returns the item to the lane's memory. Its slice must not keep a deleted segment open there.
     func retire(_ memory: RequestMemory) {
-        sessionPart = nil
-        reason = nil
-        take(FetchAnswer(.none))
+        values = Values()
         memory.fetchItems.keep(self, byteCount: Self.memoryByteCount)
     }
 }

@@ -8,7 +8,7 @@ internal import Synchronization
 /// What lanes have found for a fetch.
 struct FetchYield {
     var byteCount = 0
-    /// Has to be told now, whatever the client would wait for.
+    /// Whether a partition needs a response now, regardless of `fetch.min.bytes`.
     var isUrgent = false
 
     mutating func add(_ item: FetchItem) {
@@ -22,32 +22,47 @@ struct FetchYield {
     }
 }
 
-/// The partitions of a fetch that belong to one lane: read there, and waiting there for more.
-/// Serves one fetch after the other, see `RequestMemory`.
+/// The partitions of a fetch that belong to one lane, which reads them and wakes the fetch when they change.
+/// The object is reused for later fetches, see `RequestMemory`.
 final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
-    // @unchecked: the owner's lane has it from `read` until it reports, and the connection's between reads.
-    // `watched` is always the owner's, which partitions call at any time; `firstPart` is atomic for that.
+    // @unchecked: the owner's lane uses it from `read` until `report`, and the connection's lane between
+    // reads; that lane may read `operation` at any time. Partitions call it on the owner's lane at any
+    // time too, and then use only `watched` and the atomic `firstPart`.
 
-    /// About the memory that one takes without its lists.
+    /// The values of one fetch. `begin` replaces them together, so none is left from the previous fetch.
+    private struct Fetch {
+        var options = FetchOptions()
+        /// The progress that a follower reports counts for the first read only.
+        var isFirstRead = false
+        /// Whether another read can follow the current one.
+        var mayWait = false
+        /// What the last read has found.
+        var yield = FetchYield()
+    }
+
+    /// The room that is left in the response for one partition.
+    private struct Room {
+        let byteCount: Int
+        /// No earlier partition has records, so a batch is sent even if it exceeds the limits.
+        let isFirst: Bool
+    }
+
+    /// The approximate size of the object without its lists.
     private static let memoryByteCount = 224
 
     /// The lane of the connection.
     private let home: BrokerLane
+    /// The lane of the partitions.
     private let owner: BrokerLane
-    /// That of the owner.
+    /// The index of the owner.
     let laneIndex: Int
-    /// Nil between fetches.
+    /// Nil between requests. Not part of `fetch`, because both lanes read it while the owner changes that.
     private var operation: FetchOperation?
-    private var terms = FetchOptions()
+    private var fetch = Fetch()
+    /// Empty between fetches; keeps its memory.
     private var items: [FetchItem] = []
-    /// What the request says about a follower's log holds for the first read of its fetch only.
-    private var isFirstRead = false
-    /// Whether there will be another read.
-    private var mayWait = false
-    /// Of the last read.
-    private var yield = FetchYield()
-    /// The number under which the first item waits at its partition. Numbers go on from fetch to fetch,
-    /// because partitions keep those of answered fetches for a while: all lower ones are finished.
+    /// The number under which the first item waits at its partition. Partitions keep the waiters of answered
+    /// fetches for a while, so numbers continue from fetch to fetch: all lower ones are finished.
     private let firstPart = Atomic(0)
     /// Which items wait at their partitions, and the number of the first.
     private var watched: (firstPart: Int, items: [Bool]) = (0, [])
@@ -60,11 +75,10 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     // MARK: On the connection's lane
 
-    /// Takes the partitions of a fetch from now on.
-    func begin(_ operation: FetchOperation, _ terms: FetchOptions, isFirstRead: Bool) {
+    /// Begins to serve a fetch.
+    func begin(_ operation: FetchOperation, _ options: FetchOptions, isFirstRead: Bool) {
         self.operation = operation
-        self.terms = terms
-        self.isFirstRead = isFirstRead
+        fetch = Fetch(options: options, isFirstRead: isFirstRead)
     }
 
     /// Adds a partition: before the first read, or in a session between two reads.
@@ -72,25 +86,27 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     /// Has the owner read the partitions, and tell the operation what it has found. If they have fewer bytes
     /// than `fetch.min.bytes`, the operation is woken when one of them has more.
-    /// - Parameter mayWait: whether there will be another read.
+    /// - Parameter mayWait: whether another read can follow.
     func read(mayWait: Bool) {
-        self.mayWait = mayWait
+        fetch.mayWait = mayWait
         if owner === home {
             readAll()
             return report()
         }
-        if owner.core.lane.submit(from: home.core.lane, mayVisit: true, { [self] in readAway() }) { return }
-        // The owner's lane takes nothing more: it has stopped.
+        if owner.core.lane.submit(from: home.core.lane, mayVisit: true, { [self] in readOnOwner() }) {
+            return
+        }
+        // The owner's lane has stopped.
         for item in items { item.take(FetchAnswer(.notLeaderOrFollower)) }
         operation?.finishReading(FetchYield(isUrgent: true))
     }
 
-    private func report() { operation?.finishReading(yield) }
+    private func report() { operation?.finishReading(fetch.yield) }
 
-    /// News that was on its way when a fetch ended wakes the next for nothing, which costs that one a read.
+    /// A wake-up that was under way when a fetch ended reaches the next fetch. That only costs it a read.
     private func wake() { operation?.wake() }
 
-    /// Leaves the group to a later fetch. No read is under way.
+    /// Returns the object to the lane's memory for a later fetch. No read may be under way.
     func retire() {
         firstPart.add(items.count, ordering: .relaxed)
         operation = nil
@@ -101,7 +117,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     // MARK: On the owner's lane
 
-    private func readAway() {
+    private func readOnOwner() {
         owner.quotas.count(for: operation?.context.caller, readAll)
         _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in report() }
     }
@@ -109,9 +125,14 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     private func readAll() {
         var yield = FetchYield()
         for (index, item) in items.enumerated() where !isUnchanged(item, index) {
-            let left = terms.maximumByteCount - yield.byteCount
+            let room = Room(
+                byteCount: fetch.options.maximumByteCount - yield.byteCount, isFirst: yield.byteCount == 0)
             do throws(ReplicaError) {
-                try read(item, left: left, isFirst: yield.byteCount == 0)
+                if let follower = fetch.options.replica {
+                    try readForFollower(item, follower, room)
+                } else {
+                    try readForConsumer(item, room)
+                }
             } catch {
                 item.take(FetchAnswer(ErrorMapping.code(error)))
                 item.reason = "\(error)"
@@ -121,103 +142,130 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             }
             yield.add(item)
         }
-        self.yield = yield
-        isFirstRead = false
-        if mayWait && !yield.isUrgent && yield.byteCount < terms.minimumByteCount { register() }
+        fetch.yield = yield
+        fetch.isFirstRead = false
+        if fetch.mayWait && !yield.isUrgent && yield.byteCount < fetch.options.minimumByteCount {
+            waitAtPartitions()
+        }
     }
 
-    /// Whether a consumer had all records of the partition at the last read, and has waited there since.
+    /// Whether a consumer had all records of the partition at the last read, and has not been woken by it.
     @inline(__always)
     private func isUnchanged(_ item: FetchItem, _ index: Int) -> Bool {
-        !isFirstRead && terms.replica == nil && watched.firstPart == firstPart.load(ordering: .relaxed)
-            && index < watched.items.count && watched.items[index] && isComplete(item, nil)
+        !fetch.isFirstRead && fetch.options.replica == nil
+            && watched.firstPart == firstPart.load(ordering: .relaxed) && index < watched.items.count
+            && watched.items[index] && isAtCommittedEnd(item)
     }
 
-    private func read(_ item: FetchItem, left: Int, isFirst: Bool) throws(ReplicaError) {
-        let isFollower = terms.replica != nil
+    // MARK: One function for each kind of reader
+
+    /// A consumer reads up to the high watermark or the last stable offset, from the leader or a follower.
+    private func readForConsumer(_ item: FetchItem, _ room: Room) throws(ReplicaError) {
         let replica = try replica(item.topicPartition, leaderEpoch: item.asked.leaderEpoch)
-        if item.topicID != .none && replica.topicID != item.topicID {
-            item.take(FetchAnswer(.inconsistentTopicID))
-            return
+        if rejectsTopicID(of: item, replica.topicID) { return }
+        if fetch.options.consumer != nil, redirectsToRack(item, from: replica) { return }
+        let (offset, epoch) = (item.asked.fetchOffset, item.asked.lastFetchedEpoch)
+        if let diverging = replica.divergence(from: offset, lastFetchedEpoch: epoch) {
+            return item.take(FetchAnswer(diverging, replica.log))
         }
-        let leader = replica as? LeaderReplica
-        if let leader, let answer = try answerWithoutRecords(item.asked, leader) {
-            item.take(answer)
-            return
-        }
-        if !isFollower,
-            let diverging = replica.divergence(
-                from: item.asked.fetchOffset, lastFetchedEpoch: item.asked.lastFetchedEpoch)
-        {
-            item.take(FetchAnswer(diverging, replica.log))
-            return
-        }
-        let limit = max(0, min(Int(item.asked.maxBytes), left))
-        item.take(
-            try replica.read(
-                from: item.asked.fetchOffset, maximumByteCount: limit, limit: terms.isolation))
-        if let part = item.sessionPart, item.answer.byteCount == 0, isComplete(item, leader) {
-            item.answer.isComplete = true
-            wait(part, at: replica)
-        }
-        item.answer.isCrowdedOut = !isFirst && limit < Int(item.asked.maxBytes)
-        // A batch is sent whole, but only the first of an answer may be larger than what was allowed.
-        if !isFirst && item.answer.byteCount > limit { item.dropRecords() }
-        item.answer.topicNumber = replica.topicNumber
-        if terms.wantsAborted {
-            item.abortedTransactions = try aborted(item, replica.log)
-        }
-        guard isFollower, let leader else { return }
-        item.answer.isThrottled = leader.assignment.isThrottledAsLeader
-        // Woken without new records: others were deleted, which the follower is to do too.
-        item.answer.hasDeletion =
-            !isFirstRead && item.asked.logStartOffset >= .zero
-            && item.asked.logStartOffset < item.answer.logStartOffset
+        try readRecords(item, from: replica, room)
+        if item.sessionPart != nil && isAtCommittedEnd(item) { markComplete(item, at: replica) }
+        if fetch.options.wantsAborted { item.abortedTransactions = try aborted(item, replica.log) }
     }
 
-    /// See `FetchAnswer.isComplete`.
-    private func isComplete(_ item: FetchItem, _ leader: LeaderReplica?) -> Bool {
-        let end = terms.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark
-        guard item.asked.fetchOffset == end else { return false }
-        guard let follower = terms.replica, let leader else { return true }
-        return end == leader.log.writtenEndOffset && leader.hasAllInSync(follower: follower.nodeID)
+    /// A consumer that names its rack gets no records from the leader if a replica is closer (KIP-392).
+    /// - Returns: whether the item has its answer.
+    private func redirectsToRack(_ item: FetchItem, from replica: any ReadableReplica) -> Bool {
+        guard let consumer = fetch.options.consumer, let leader = replica as? LeaderReplica,
+            let preferred = owner.core.preferredReplica(
+                of: leader, for: consumer, from: item.asked.fetchOffset)
+        else { return false }
+        item.take(FetchAnswer(leader.log))
+        item.answer.preferredReplica = preferred
+        return true
     }
 
-    /// What the leader answers without looking for records; nil if it has to look.
-    private func answerWithoutRecords(
-        _ part: FlatFetchRequest.Partition, _ leader: LeaderReplica
-    ) throws(ReplicaError) -> FetchAnswer? {
-        let core = owner.core
-        guard let follower = terms.replica else {
-            guard let consumer = terms.consumer,
-                let preferred = core.preferredReplica(of: leader, for: consumer, from: part.fetchOffset)
-            else { return nil }
-            var answer = FetchAnswer(leader.log)
-            answer.preferredReplica = preferred
-            return answer
-        }
+    /// A follower reports its progress, and reads up to the log end offset of the leader.
+    private func readForFollower(
+        _ item: FetchItem, _ follower: FetchingReplica, _ room: Room
+    ) throws(ReplicaError) {
+        let (core, asked) = (owner.core, item.asked)
+        let leader = try core.leader(of: item.topicPartition, leaderEpoch: asked.leaderEpoch)
+        if rejectsTopicID(of: item, leader.topicID) { return }
         let diverging =
-            isFirstRead
-            ? try leader.takeProgress(progress(part, follower), now: core.monotonicTime)
-            : leader.divergence(of: progress(part, follower))
-        if let diverging { return FetchAnswer(diverging, leader.log) }
-        // A follower that only reports its progress.
-        if part.maxBytes == 0 { return FetchAnswer(leader.log) }
-        guard leader.isThrottled(follower: follower.nodeID),
+            fetch.isFirstRead
+            ? try leader.takeProgress(progress(asked, follower), now: core.monotonicTime)
+            : leader.divergence(of: progress(asked, follower))
+        if let diverging { return item.take(FetchAnswer(diverging, leader.log)) }
+        // The follower only reports its progress.
+        if asked.maxBytes == 0 { return item.take(FetchAnswer(leader.log)) }
+        if leader.isThrottled(follower: follower.nodeID),
             let pause = core.replicas.throttles.leader.pause(now: core.monotonicTime)
-        else { return nil }
-        var answer = FetchAnswer(leader.log)
-        answer.throttlePause = pause
-        return answer
+        {
+            item.take(FetchAnswer(leader.log))
+            item.answer.throttlePause = pause
+            return
+        }
+        try readRecords(item, from: leader, room)
+        if item.sessionPart != nil, isAtCommittedEnd(item), asked.fetchOffset == leader.log.writtenEndOffset,
+            leader.hasAllInSync(follower: follower.nodeID)
+        {
+            markComplete(item, at: leader)
+        }
+        item.answer.isThrottled = leader.assignment.isThrottledAsLeader
+        // Records were deleted while the fetch waited. The follower must hear of it to delete them too.
+        item.answer.hasDeletion =
+            !fetch.isFirstRead && asked.logStartOffset >= .zero
+            && asked.logStartOffset < item.answer.logStartOffset
     }
 
-    /// Followers and clients that know nothing of other replicas read from the leader.
+    // MARK: Steps that all readers share
+
+    /// Followers, and consumers before version 11, read from the leader only.
     private func replica(
         _ partition: TopicPartition, leaderEpoch: LeaderEpoch
     ) throws(ReplicaError) -> any ReadableReplica {
-        terms.mayReadFollowers
+        fetch.options.mayReadFollowers
             ? try owner.core.replica(of: partition, leaderEpoch: leaderEpoch)
             : try owner.core.leader(of: partition, leaderEpoch: leaderEpoch)
+    }
+
+    /// Answers with an error if the request means another topic of the same name.
+    /// - Returns: whether the item has its answer.
+    @inline(__always)
+    private func rejectsTopicID(of item: FetchItem, _ actual: @autoclosure () -> TopicID) -> Bool {
+        if item.topicID == .none || item.topicID == actual() { return false }
+        item.take(FetchAnswer(.inconsistentTopicID))
+        return true
+    }
+
+    /// Finds the records from the fetch offset on that fit into the response.
+    @inline(__always)
+    private func readRecords(
+        _ item: FetchItem, from replica: any ReadableReplica, _ room: Room
+    ) throws(ReplicaError) {
+        let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
+        item.take(
+            try replica.read(
+                from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation))
+        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
+        // The log returns at least one whole batch, but only the first of a response may exceed the limit.
+        if !room.isFirst && item.answer.byteCount > limit { item.dropRecords() }
+        item.answer.topicNumber = replica.topicNumber
+    }
+
+    /// Whether the fetch offset is the high watermark, or with `read_committed` the last stable offset.
+    @inline(__always)
+    private func isAtCommittedEnd(_ item: FetchItem) -> Bool {
+        item.asked.fetchOffset
+            == (fetch.options.wantsAborted ? item.answer.lastStableOffset : item.answer.highWatermark)
+    }
+
+    /// The reader has all records: its session skips the partition until the replica changes.
+    private func markComplete(_ item: FetchItem, at replica: any ReadableReplica) {
+        guard let part = item.sessionPart else { return }
+        item.answer.isComplete = true
+        wait(part, at: replica)
     }
 
     private func progress(_ part: FlatFetchRequest.Partition, _ replica: FetchingReplica) -> FollowerProgress
@@ -241,7 +289,9 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         }
     }
 
-    private func register() {
+    // MARK: Waiting at the partitions
+
+    private func waitAtPartitions() {
         let first = firstPart.load(ordering: .relaxed)
         if watched.firstPart != first {
             watched.firstPart = first
@@ -254,19 +304,19 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
                 wait(part, at: replica)
             } else {
                 watched.items[index] = true
-                replica.wait(self, part: first + index, limit: terms.isolation)
+                replica.wait(self, part: first + index, limit: fetch.options.isolation)
             }
         }
     }
 
     private func wait(_ part: FetchSessionPart, at replica: any ReadableReplica) {
-        part.wait(at: replica, limit: terms.isolation, on: owner.core.lane, for: home.core.lane)
+        part.wait(at: replica, limit: fetch.options.isolation, on: owner.core.lane, for: home.core.lane)
     }
 
     func isFinished(part: Int) -> Bool { part < firstPart.load(ordering: .relaxed) }
 
     func partitionAdvanced(part: Int) {
-        // The part is not finished, so `register` has seen no later fetch than its own.
+        // The part is not finished, so `watched` still describes its fetch.
         watched.items[part - watched.firstPart] = false
         if home === owner { return wake() }
         _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in wake() }

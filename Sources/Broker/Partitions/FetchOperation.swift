@@ -7,50 +7,43 @@ internal import Settings
 internal import SystemIO
 internal import Transport
 
-/// A fetch request: read on the lanes that own its partitions, parked while there is too little, answered
-/// once. On the connection's lane. Serves one fetch after the other, see `RequestMemory`.
-///
-/// | state | what happens next |
-/// | --- | --- |
-/// | reading | all lanes have read: answered, or waiting |
-/// | waiting | a partition has more, or time is up: reading |
-/// | idle | time was up, but a follower would hear nothing: waits on, until the same happens |
-/// | answered | the next fetch begins |
+/// A fetch request. It has the lanes that own its partitions read them, waits while they find too little, and
+/// responds once; `FetchState` lists the steps. Runs on the connection's lane. The object is reused for later
+/// fetches, see `RequestMemory`.
 final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
-    // @unchecked: carried through other lanes, touched on the connection's.
+    // @unchecked: only the connection's lane changes it. Other lanes read the context during their reads.
 
-    private enum State { case reading, waiting, idle, answered }
+    /// The values of one fetch. `begin` replaces them together, so none is left from the previous fetch.
+    private struct Fetch {
+        var session: FetchSession?
+        var options = FetchOptions()
+        var state = FetchState.answered
+        var deadline = FetchDeadline.passed
+        /// Set for the deadline, the end of the idle time, or the end of a throttle if that comes first.
+        var timer: TimerID?
+        /// When the fetch first had to wait; nil if it has not.
+        var waitStart: UInt64?
+        /// The lanes that have not finished the current read.
+        var pendingBatchCount = 0
+        /// What the lanes have found in the current or last read.
+        var yield = FetchYield()
+    }
 
-    /// About the memory that one takes without its lists.
+    /// The approximate size of the object without its lists.
     private static let memoryByteCount = 256
+    /// The idle time as a multiple of the wait time.
+    private static let idleFactor: Int64 = 20
+    private static let deadlineTag: UInt64 = 0
+    private static let throttleTag: UInt64 = 1
 
     private let broker: BrokerLane
-    /// Nil between fetches.
+    /// Nil between fetches. Not part of `fetch`, because other lanes read it while this one changes that.
     private var current: RequestContext?
-    /// Nil without one.
-    private var session: FetchSession?
-    private var terms = FetchOptions()
+    private var fetch = Fetch()
+    // The lists are empty between fetches, and keep their memory.
     /// In a session: its active partitions, in the same order.
     private var items: [FetchItem] = []
-    private var groups: [FetchLaneBatch] = []
-    private var pendingGroupCount = 0
-    /// Of the lanes that have read.
-    private var yield = FetchYield()
-    private var state = State.answered
-    private var timer: TimerID?
-    private var isTimeUp = false
-    /// Reads again when the throttle allows more.
-    private var throttleTimer: TimerID?
-    /// The connection knows that this waits.
-    private var isHeld = false
-    /// A partition had news while the lanes were reading.
-    private var isWoken = false
-    /// A fetch is idle once at most.
-    private var hasBeenIdle = false
-    /// Whether the lanes have been asked to read.
-    private var hasRead = false
-    /// When it began to wait.
-    private var waitStart: UInt64?
+    private var batches: [FetchLaneBatch] = []
 
     init(_ broker: BrokerLane) { self.broker = broker }
 
@@ -59,13 +52,15 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         return current
     }
 
-    /// Takes up a fetch. Without a session its partitions are added next; then it is started.
-    func begin(_ context: RequestContext, _ terms: FetchOptions, session: FetchSession?) {
+    // MARK: Preparing
+
+    /// Begins a fetch. Without a session, the caller adds the partitions before it calls `start`.
+    func begin(_ context: RequestContext, _ options: FetchOptions, session: FetchSession?) {
+        let wait = options.waitMilliseconds
         current = context
-        self.terms = terms
-        self.session = session
-        isTimeUp = terms.waitMilliseconds <= 0
-        (isHeld, hasBeenIdle, hasRead, waitStart) = (false, false, false, nil)
+        fetch = Fetch(
+            session: session, options: options, state: .preparing,
+            deadline: wait > 0 ? .ahead(broker.core.lane.moment(afterMilliseconds: wait)) : .passed)
     }
 
     /// - Parameter readable: see `FetchOptions.readable`.
@@ -75,206 +70,211 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         items.append(item)
         if part.topic.isEmpty || !readable.contains(part.topic) {
             item.answer.error = part.topic.isEmpty ? .unknownTopicID : .topicAuthorizationFailed
-            isTimeUp = true
-            return
+            return endWaitTime()
         }
         let lane = broker.placement.lane(of: part.topicPartition)
-        for group in groups where group.laneIndex == lane { return group.add(item) }
-        let group =
+        for batch in batches where batch.laneIndex == lane { return batch.add(item) }
+        let batch =
             broker.memory.fetchGroups[lane].take()
             ?? FetchLaneBatch(home: broker, owner: broker.siblings.all[lane])
-        group.begin(self, terms, isFirstRead: !hasRead)
-        group.add(item)
-        groups.append(group)
+        batch.begin(self, fetch.options, isFirstRead: fetch.state == .preparing)
+        batch.add(item)
+        batches.append(batch)
     }
 
     func start() {
-        session?.begin(self)
-        followSession()
-        if session?.count ?? items.count == 0 { isTimeUp = true }
-        if !isTimeUp {
-            let lane = broker.core.lane
-            timer = lane.schedule(at: lane.moment(afterMilliseconds: terms.waitMilliseconds), self)
-        }
-        read()
+        fetch.session?.begin(self)
+        addActiveSessionParts()
+        if fetch.session?.count ?? items.count == 0 { endWaitTime() }
+        if case .ahead(let end) = fetch.deadline { setTimer(at: end, tag: Self.deadlineTag) }
+        handle(.started)
     }
 
-    /// Adds the partitions that have become active in the session. Before each read, which takes in all
-    /// news until then.
-    private func followSession() {
-        guard let session, session.fetch === self else { return }
+    /// Adds the partitions that have become active in the session. Called before each read, which covers all
+    /// changes up to that moment.
+    private func addActiveSessionParts() {
+        guard let session = fetch.session, session.fetch === self else { return }
         let active = session.active
         for part in active { part.hasNews = false }
         let added = active[items.count...]
         if added.isEmpty { return }
-        let readable = terms.readable(added.map(\.part.topic), context)
+        let readable = fetch.options.readable(added.map(\.part.topic), context)
         for part in added { add(part.part, of: part, readable: readable) }
+    }
+
+    // MARK: Events
+
+    /// Makes the transition for an event, and does what the new state requires. Inlined, so that each caller
+    /// is left with the transitions of its own event.
+    @inline(__always)
+    private func handle(_ event: FetchState.Event) {
+        let previous = fetch.state
+        guard let next = previous.next(after: event) else { return }
+        fetch.state = next
+        if previous.isIdle && !next.isIdle { leaveIdleFetches() }
+        switch next {
+        case .reading: read(isFirst: previous == .preparing)
+        case .woken, .idleWoken: broker.noteWoken(self)
+        case .idle: beginIdling()
+        case .answered: answer()
+        case .abandoned: abandon()
+        case .preparing, .readingStale, .waiting: break
+        }
+    }
+
+    /// A partition may have more to read.
+    func wake() { handle(.wakeUp) }
+
+    /// Called from the lane's queue of woken fetches. The entry may be that of an earlier fetch.
+    func readAgain() {
+        if fetch.state.next(after: .dequeued) == nil { return }
+        broker.quotas.count(for: context.caller) { handle(.dequeued) }
+    }
+
+    /// The session has a later fetch or is gone, and will not wake this one again.
+    func expire() {
+        fetch.deadline = .final
+        wake()
+    }
+
+    /// Answers an idle fetch of this follower, so that its next request can name more partitions.
+    func endIdling(of nodeID: Int32) {
+        if fetch.options.replica?.nodeID == nodeID { handle(.followerAskedForMore) }
+    }
+
+    func connectionEnded() { handle(.connectionEnded) }
+
+    func timerFired(_ tag: UInt64) {
+        fetch.timer = nil
+        if tag == Self.throttleTag {
+            if case .ahead(let end) = fetch.deadline { setTimer(at: end, tag: Self.deadlineTag) }
+            return wake()
+        }
+        endWaitTime()
+        // During a read the items belong to other lanes, and must not be inspected.
+        handle(fetch.state == .waiting && isCaughtUp ? .timeUpCaughtUp : .timeUp)
     }
 
     // MARK: Reading
 
-    private func read() {
-        if hasRead { followSession() }
-        hasRead = true
-        leaveIdle()
-        state = .reading
-        isWoken = false
-        let mayWait = !isTimeUp || mayOutlastTime
-        pendingGroupCount = groups.count + 1
-        yield = FetchYield()
+    private func read(isFirst: Bool) {
+        if !isFirst { addActiveSessionParts() }
+        let mayWait = fetch.deadline.isAhead || mayBecomeIdle
+        // One more than there are lanes, so that the read cannot finish inside the loops.
+        fetch.pendingBatchCount = batches.count + 1
+        fetch.yield = FetchYield()
         // Other lanes first, which then read while this one does.
-        for group in groups where group.laneIndex != broker.index { group.read(mayWait: mayWait) }
-        for group in groups where group.laneIndex == broker.index { group.read(mayWait: mayWait) }
+        for batch in batches where batch.laneIndex != broker.index { batch.read(mayWait: mayWait) }
+        for batch in batches where batch.laneIndex == broker.index { batch.read(mayWait: mayWait) }
         finishReading(FetchYield())
     }
 
     /// A lane has read its partitions.
     func finishReading(_ found: FetchYield) {
-        yield.add(found)
-        pendingGroupCount -= 1
-        if pendingGroupCount > 0 { return }
-        if context.connection.isClosed { return abandon() }
-        if yield.isUrgent || isTimeUp || yield.byteCount >= terms.minimumByteCount {
-            if mayIdle { beginIdling() } else { answer() }
-            return
+        fetch.yield.add(found)
+        fetch.pendingBatchCount -= 1
+        if fetch.pendingBatchCount > 0 { return }
+        if context.connection.isClosed { return handle(.readFoundClosed) }
+        let hasEnough = fetch.yield.isUrgent || fetch.yield.byteCount >= fetch.options.minimumByteCount
+        if hasEnough || !fetch.deadline.isAhead {
+            return handle(isCaughtUp ? .readFoundCaughtUp : .readFoundAnswer)
         }
-        state = .waiting
-        if !isHeld {
-            isHeld = true
-            waitStart = broker.core.lane.now
+        if fetch.waitStart == nil {
+            fetch.waitStart = broker.core.lane.now
             context.ticket.hold(self, byteCount: items.count * FetchItem.memoryByteCount)
         }
-        if isWoken { broker.noteWoken(self) }
-        waitForThrottle()
+        handle(.readFoundTooLittle)
+        if fetch.options.replica != nil { waitForThrottle() }
+    }
+
+    // MARK: Time
+
+    private func setTimer(at moment: UInt64, tag: UInt64) {
+        cancelTimer()
+        fetch.timer = broker.core.lane.schedule(at: moment, self, tag: tag)
+    }
+
+    private func cancelTimer() {
+        guard let timer = fetch.timer else { return }
+        fetch.timer = nil
+        broker.core.lane.cancel(timer)
+    }
+
+    private func endWaitTime() {
+        if fetch.deadline.isAhead { fetch.deadline = .passed }
+    }
+
+    /// A throttled partition already has records and will not wake the fetch, so the timer has to.
+    private func waitForThrottle() {
+        guard case .ahead(let end) = fetch.deadline,
+            let pause = items.lazy.compactMap(\.answer.throttlePause).min()
+        else { return }
+        let moment = broker.core.lane.moment(afterMilliseconds: pause.wholeMilliseconds + 1)
+        if moment < end { setTimer(at: moment, tag: Self.throttleTag) }
     }
 
     // MARK: Idle followers
 
-    // Where nothing is written, fetches of followers would be answered and sent again all the time for
-    // nothing.
+    /// Only the fetch of a follower becomes idle, after it has waited, and once at most.
+    private var mayBecomeIdle: Bool {
+        fetch.waitStart != nil && !fetch.deadline.isFinal && fetch.options.replica != nil
+    }
 
-    private var mayOutlastTime: Bool { isHeld && !hasBeenIdle && terms.replica != nil }
-
-    /// Whether time is up for a follower in sync that has everything and knows it.
-    private var mayIdle: Bool {
-        terms.isIncremental && mayOutlastTime && !isWoken && !yield.isUrgent
+    /// Whether the fetch may become idle, and the follower is in sync with all records and offsets.
+    private var isCaughtUp: Bool {
+        fetch.options.isIncremental && mayBecomeIdle && !fetch.yield.isUrgent
             && items.allSatisfy { $0.answer.isComplete && $0.sessionPart?.knows($0.answer) == true }
     }
 
     private func beginIdling() {
-        state = .idle
-        hasBeenIdle = true
-        let lane = broker.core.lane
-        timer = lane.schedule(at: lane.moment(afterMilliseconds: idleMilliseconds), self)
+        fetch.deadline = .final
+        // The follower gives up `replica.socket.timeout.ms` after the wait time; stay well below that.
+        let socketTimeout = Int64(broker.core.settings[BrokerSettings.replicaSocketMilliseconds])
+        let milliseconds = min(fetch.options.waitMilliseconds * Self.idleFactor, socketTimeout / 3)
+        setTimer(at: broker.core.lane.moment(afterMilliseconds: milliseconds), tag: Self.deadlineTag)
         broker.idleFetches.append(self)
     }
 
-    private func leaveIdle() {
-        if state == .idle { broker.idleFetches.removeAll { $0 === self } }
-    }
-
-    /// A follower gives up a fetch after `replica.socket.timeout.ms` beyond the time that it may wait.
-    private var idleMilliseconds: Int64 {
-        let patience = Int64(broker.core.settings[BrokerSettings.replicaSocketMilliseconds])
-        return min(terms.waitMilliseconds * Self.idleFactor, patience / 3)
-    }
-
-    /// Times as long as a fetch may wait where something has happened.
-    private static let idleFactor: Int64 = 20
-
-    /// Answers the fetch of a follower that has more to ask for: its next one asks for all.
-    func endIdling(of nodeID: Int32) {
-        if state == .idle && terms.replica?.nodeID == nodeID { answer() }
-    }
-
-    /// Partitions that a follower gets no records of, because of the throttle, do not wake the fetch.
-    private func waitForThrottle() {
-        guard throttleTimer == nil, terms.replica != nil,
-            let pause = items.lazy.compactMap(\.answer.throttlePause).min()
-        else { return }
-        let milliseconds = pause.wholeMilliseconds + 1
-        throttleTimer = broker.core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
-            self?.throttleTimer = nil
-            self?.wake()
-        }
-    }
-
-    /// Nobody waits any more, whatever time the client had given itself.
-    func connectionEnded() {
-        // What the lanes are reading comes back to a connection that is closed.
-        if state == .waiting || state == .idle { abandon() }
-    }
-
-    /// A partition may have more to read.
-    func wake() {
-        if isWoken || state == .answered { return }
-        isWoken = true
-        // While the lanes read, the news may be in what they find or not: they are asked again if it is not
-        // enough.
-        if state == .waiting || state == .idle { broker.noteWoken(self) }
-    }
-
-    /// The session tells this fetch of no more news: it has a later one, or is gone.
-    func expire() {
-        isTimeUp = true
-        hasBeenIdle = true
-        wake()
-    }
-
-    func readAgain() {
-        guard state == .waiting || state == .idle else { return }
-        broker.quotas.count(for: context.caller, read)
-    }
-
-    func timerFired(_ tag: UInt64) {
-        timer = nil
-        isTimeUp = true
-        switch state {
-        // A follower that had everything has been woken by any record since.
-        case .waiting where mayIdle: beginIdling()
-        case .waiting: read()
-        case .idle: answer()
-        case .reading, .answered: break
-        }
-    }
+    private func leaveIdleFetches() { broker.idleFetches.removeAll { $0 === self } }
 
     // MARK: The answer
 
     private func answer() {
-        let (context, isCurrent) = (context, session?.fetch === self)
-        end()
-        if let waitStart { broker.core.metrics.noteWait(.records, from: waitStart, to: broker.core.lane.now) }
-        if yield.byteCount > terms.maximumByteCount { trim() }
-        broker.fetchResponder.respond(with: items, to: context, terms, session, isCurrent: isCurrent)
+        let (context, isCurrent) = (context, fetch.session?.fetch === self)
+        stopWaiting()
+        if let start = fetch.waitStart {
+            broker.core.metrics.noteWait(.records, from: start, to: broker.core.lane.now)
+        }
+        if fetch.yield.byteCount > fetch.options.maximumByteCount { trim() }
+        broker.fetchResponder.respond(
+            with: items, to: context, fetch.options, fetch.session, isCurrent: isCurrent)
         retire()
     }
 
     private func abandon() {
-        end()
+        stopWaiting()
         retire()
     }
 
-    private func end() {
-        leaveIdle()
-        state = .answered
-        session?.end(self)
-        if let timer = timer.take() { broker.core.lane.cancel(timer) }
-        if let throttleTimer = throttleTimer.take() { broker.core.lane.cancel(throttleTimer) }
+    private func stopWaiting() {
+        fetch.session?.end(self)
+        cancelTimer()
     }
 
-    /// Leaves all objects to later fetches.
+    /// Returns all objects to the lane's memory for later fetches.
     private func retire() {
         let memory = broker.memory
-        while let group = groups.popLast() { group.retire() }
+        while let batch = batches.popLast() { batch.retire() }
         while let item = items.popLast() { item.retire(memory) }
-        session = nil
+        fetch.session = nil
         current.take()?.retire()
         memory.fetchOperations.keep(self, byteCount: Self.memoryByteCount + items.reservedByteCount)
     }
 
-    /// Lanes that read side by side may have found more than was asked for together.
+    /// Drops records beyond the size limit of the response. Each lane applies the whole limit, so together
+    /// they can exceed it.
     private func trim() {
-        var left = terms.maximumByteCount
+        var left = fetch.options.maximumByteCount
         var isFirst = true
         for item in items {
             let byteCount = item.answer.byteCount

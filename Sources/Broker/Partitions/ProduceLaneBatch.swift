@@ -6,60 +6,76 @@ internal import RecordFormat
 internal import Replication
 internal import SystemIO
 
-/// The parts of a produce request that belong to one lane: appended there, and waited for there.
+/// The parts of a produce request that belong to one lane, which appends them and waits for their
+/// acknowledgements. The object is reused for later requests, see `RequestMemory`.
 final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
-    // @unchecked: goes to the owner's lane with `start` and comes back with `ProduceOperation.finish`;
-    // between the two only the owner's lane touches it, but for what is the operation's. That lane must not
-    // touch it after `report`: it may serve the next request by then.
+    // @unchecked: from `start` until `report` only the owner's lane uses `produce` and `parts`, and only the
+    // connection's lane ever uses `link`. The owner must not touch the object after `report`: it may serve
+    // the next request by then.
 
-    /// About the memory that one takes without its parts.
+    /// The values of one request that the owner's lane works with. `begin` replaces them together, so none is
+    /// left from the previous request.
+    private struct Produce {
+        var options = ProduceOptions()
+        /// The parts that wait for an acknowledgement, a coordinator or another broker.
+        var waitingCount = 0
+        /// The request has timed out.
+        var isCancelled = false
+        var appendTime: UInt64 = 0
+        var storeTime: UInt64?
+    }
+
+    /// The values of one request that the connection's lane uses while the owner works. `retire` replaces
+    /// them together.
+    struct Link {
+        /// The request's batch for another lane.
+        var next: ProduceLaneBatch?
+        /// Whether the owner has reported, so that the answers may be read.
+        var isFinished = false
+        /// The index of the part that `takeAnswer` returns next.
+        fileprivate var nextAnswer = 0
+    }
+
+    /// The approximate size of the object without its parts.
     private static let memoryByteCount = 160
 
     /// The lane of the connection.
     private let home: BrokerLane
+    /// The lane of the partitions.
     let owner: BrokerLane
-    /// The operation's: its group for another lane.
-    var next: ProduceLaneBatch?
-    /// Nil between requests.
+    /// Nil between requests. Not part of `produce`, because both lanes read it while the owner changes that.
     private var operation: ProduceOperation?
-    private var terms = ProduceOptions()
-    /// In the order of the request.
+    private var produce = Produce()
+    var link = Link()
+    /// In the order of the request. Empty between requests; keeps its memory.
     private var parts: [ProducePart] = []
-    private var waitingCount = 0
-    private var isCancelled = false
-    /// Where `takeAnswer` goes on.
-    private var nextAnswer = 0
-    /// The operation's: whether the answers may be looked at.
-    var isFinished = false
-    /// When the appends were made, on the owner's clock; and when this broker had stored the last of them, if
-    /// followers were waited for then.
-    private(set) var appendTime: UInt64 = 0
-    private(set) var storeTime: UInt64?
+
+    /// When the parts were appended, on the owner's clock.
+    var appendTime: UInt64 { produce.appendTime }
+    /// When this broker had stored the last part, if it then had to wait for followers.
+    var storeTime: UInt64? { produce.storeTime }
 
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
         self.owner = owner
     }
 
-    /// Takes the parts of a request from now on.
-    func begin(_ operation: ProduceOperation, _ terms: ProduceOptions) {
+    /// Begins to serve a request.
+    func begin(_ operation: ProduceOperation, _ options: ProduceOptions) {
         self.operation = operation
-        self.terms = terms
-        nextAnswer = 0
-        isFinished = false
-        storeTime = nil
+        produce = Produce(options: options)
     }
 
-    /// Leaves the finished group to a later request. On the operation's lane.
+    /// Returns the finished batch to the memory of the connection's lane, which calls this.
     func retire() {
         operation = nil
-        next = nil
+        link = Link()
         parts.clearForReuse()
         home.memory.produceGroups[owner.index].keep(
             self, byteCount: Self.memoryByteCount + parts.reservedByteCount)
     }
 
-    /// - Parameter refusal: why the batch is not appended.
+    /// - Parameter refusal: the error for a part that must not be appended.
     @inline(__always)
     func add(_ part: consuming ProducePart, refusal: ProduceAnswer?) {
         parts.append(part)
@@ -67,14 +83,14 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     /// Appends all parts, here or on the owner's lane.
-    /// - Returns: false when that has ended, as the node stops; the parts are answered so.
+    /// - Returns: false if that lane has stopped; the parts then get NOT_LEADER_OR_FOLLOWER.
     func start() -> Bool {
         if owner === home {
             run()
             return true
         }
-        // What the coordinator of a transaction is asked takes its time.
-        let isShort = terms.transactionalID.isEmpty
+        // A transactional append may have to ask its coordinator, which takes too long for a visit.
+        let isShort = produce.options.transactionalID.isEmpty
         if owner.core.lane.submit(from: home.core.lane, mayVisit: isShort, { [self] in runOnOwner() }) {
             return true
         }
@@ -88,22 +104,22 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     private func run() {
-        appendTime = owner.core.lane.now
-        // An append may finish earlier ones: they must not take themselves for the last.
-        waitingCount += 1
+        produce.appendTime = owner.core.lane.now
+        // Count the loop itself: an append can acknowledge earlier parts, which must not report early.
+        produce.waitingCount += 1
         for index in parts.indices where !parts[index].isAnswered { append(index) }
         owner.verifier.ask()
         finishOne()
     }
 
     private func finishOne() {
-        waitingCount -= 1
-        if waitingCount == 0 { report() }
+        produce.waitingCount -= 1
+        if produce.waitingCount == 0 { report() }
     }
 
     private func append(_ index: Int) {
         if owner.handover.isActive && owner.handover.isHeld(parts[index].partition) { return hold(index) }
-        // Whoever appends holds the bytes for as long as they are needed.
+        // The part gives up its reference: the log keeps the buffer for as long as it needs it.
         let records = parts[index].takeRecords()
         do throws(ReplicaError) {
             let leader = try owner.core.leader(of: parts[index].partition)
@@ -115,11 +131,11 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             if let header = Self.transactionalHeader(of: records) {
                 return confirm(records, header, index, leader)
             }
-            if terms.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
+            if produce.options.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
                 return parts[index].take(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
-            if terms.isStreamed { owner.pacer.noteStreamedAppend() }
-            try append(records, index, leader, AppendOptions(mayDelaySync: terms.isStreamed))
+            if produce.options.isStreamed { owner.pacer.noteStreamedAppend() }
+            try append(records, index, leader, AppendOptions(mayDelaySync: produce.options.isStreamed))
         } catch {
             fail(index, error, records)
         }
@@ -132,7 +148,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         parts[index].take(answer)
     }
 
-    /// Consumers as old as the producer could not read it (KIP-110).
+    /// Consumers of the same age as such a producer could not read zstd (KIP-110).
     private static let zstdRefusal =
         "zstd needs version 7 of Produce; update the client, or use another codec"
 
@@ -140,7 +156,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendOptions: AppendOptions
     ) throws(ReplicaError) {
         let appended = try leader.append(
-            records, acks: terms.acks, terms: appendOptions, waiter: self, part: index)
+            records, acks: produce.options.acks, terms: appendOptions, waiter: self, part: index)
         parts[index].take(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
@@ -150,16 +166,16 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         }
         if !appended.isAcknowledged {
             parts[index].isWaiting = true
-            waitingCount += 1
+            produce.waitingCount += 1
         }
     }
 
     // MARK: Handover to other brokers
 
     private func hold(_ index: Int) {
-        waitingCount += 1
+        produce.waitingCount += 1
         owner.handover.hold(parts[index].partition) { [self] in
-            if !isCancelled { append(index) }
+            if !produce.isCancelled { append(index) }
             finishOne()
         }
     }
@@ -167,25 +183,26 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     /// - Returns: false if the client has to find the leader itself: there is none, or the client could not
     ///   be told of it.
     private func forward(_ records: BufferSlice?, _ index: Int) -> Bool {
-        guard let records, terms.acks != .none, terms.version >= ProduceOperation.hintVersion,
+        guard let records, produce.options.acks != .none,
+            produce.options.version >= ProduceOperation.hintVersion,
             operation?.context.caller.nodeID == nil
         else { return false }
-        waitingCount += 1
+        produce.waitingCount += 1
         let forwarded = ForwardedRecords(
-            partition: parts[index].partition, records: records, acks: terms.acks,
-            transactionalID: terms.transactionalID, version: terms.version,
-            milliseconds: terms.timeoutMilliseconds)
+            partition: parts[index].partition, records: records, acks: produce.options.acks,
+            transactionalID: produce.options.transactionalID, version: produce.options.version,
+            milliseconds: produce.options.timeoutMilliseconds)
         let isSent = owner.handover.forward(forwarded) { [self] answer in
             parts[index].take(answer)
             finishOne()
         }
-        if !isSent { waitingCount -= 1 }
+        if !isSent { produce.waitingCount -= 1 }
         return isSent
     }
 
     // MARK: Records of transactions
 
-    /// Nil where the records are of no transaction, or cannot be read, which the log finds out.
+    /// Nil if the records are not transactional, or malformed, which the append then reports.
     private static func transactionalHeader(of records: BufferSlice) -> RecordBatchHeader? {
         guard RecordBatchHeader.isTransactional(records.bytes) else { return nil }
         return try? RecordBatchHeader(parsing: records.bytes)
@@ -197,15 +214,15 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     ) {
         let partition = parts[index].partition
         let append = TransactionalAppend(
-            partition: partition, transactionalID: terms.transactionalID,
+            partition: partition, transactionalID: produce.options.transactionalID,
             producer: CoordinatorProducer(id: header.producerID, epoch: header.producerEpoch),
             sequence: header.baseSequence,
-            speech: TransactionVersion(produceVersion: terms.version))
-        waitingCount += 1
+            speech: TransactionVersion(produceVersion: produce.options.version))
+        produce.waitingCount += 1
         owner.verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
-            // Nobody waits any more; a client that hears nothing sends it again.
-            if isCancelled { return parts[index].take(ProduceAnswer(.requestTimedOut)) }
+            // The request has timed out, and the client will retry it.
+            if produce.isCancelled { return parts[index].take(ProduceAnswer(.requestTimedOut)) }
             switch confirmation {
             case .refused(let code): parts[index].take(ProduceAnswer(code))
             case .confirmed(let requirement):
@@ -220,12 +237,12 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         }
     }
 
-    func appendStored(part: Int) { storeTime = owner.core.lane.now }
+    func appendStored(part: Int) { produce.storeTime = owner.core.lane.now }
 
     func appendFinished(part: Int, error: ReplicaError?) {
-        if isCancelled || !parts[part].isWaiting { return }
+        if produce.isCancelled || !parts[part].isWaiting { return }
         parts[part].isWaiting = false
-        // Appended, and lost later.
+        // The append succeeded, but syncing or replicating it has failed.
         if let error { parts[part].take(ProduceAnswer(error)) }
         finishOne()
     }
@@ -237,32 +254,31 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
 
     private func finish() { operation?.finish(self) }
 
-    /// Nobody waits any more. On the operation's lane.
+    /// Stops waiting, because the request has timed out. Called on the connection's lane.
     func abandon() {
         owner.perform(from: home) { [self] _ in cancel() }
     }
 
     private func cancel() {
-        if isCancelled { return }
-        isCancelled = true
+        if produce.isCancelled { return }
+        produce.isCancelled = true
         for part in parts where part.isWaiting {
             if let leader = try? owner.core.leader(of: part.partition) { leader.cancel(self) }
         }
     }
 
-    /// Whether every part was appended, and here.
+    /// Whether this broker has appended every part itself. Valid once the owner has reported.
     var isAcknowledged: Bool {
-        guard isFinished else { return false }
         for index in parts.indices {
             if parts[index].answer.error != .none || parts[index].answer.isForwarded { return false }
         }
         return true
     }
 
-    /// The answer of a part, when it is one of these. To be asked for with numbers that rise.
+    /// The answer of a part; nil if another lane has the part. Must be called with rising numbers.
     func takeAnswer(of number: Int) -> ProduceAnswer? {
-        guard nextAnswer < parts.count, parts[nextAnswer].number == number else { return nil }
-        defer { nextAnswer += 1 }
-        return parts[nextAnswer].answer
+        guard link.nextAnswer < parts.count, parts[link.nextAnswer].number == number else { return nil }
+        defer { link.nextAnswer += 1 }
+        return parts[link.nextAnswer].answer
     }
 }

@@ -7,28 +7,35 @@ internal import Security
 internal import SystemIO
 internal import Transport
 
-/// A produce request: split by the lanes that own its partitions, and answered when all of them have. On the
-/// connection's lane.
-///
-/// Serves one request after the other, see `RequestMemory`.
+/// A produce request. It is split by the lanes that own its partitions, and answered when all of them have
+/// finished. Runs on the connection's lane. The object is reused for later requests, see `RequestMemory`.
 final class ProduceOperation: TimerHandler, @unchecked Sendable {
-    // @unchecked: carried through other lanes, touched on the connection's.
+    // @unchecked: only the connection's lane changes it. Other lanes read the context, which stays the same
+    // until all of them have finished.
 
-    /// From which responses have room for new leaders.
+    /// The values of one request. `start` replaces them together, so none is left from the previous request.
+    private struct Produce {
+        var options = ProduceOptions()
+        var batches = ProduceLaneBatches()
+        var pendingBatchCount = 0
+        /// Whether the lanes that have finished have appended all their parts.
+        var isAcknowledged = true
+        var waits = ProduceWaits()
+        var timer: TimerID?
+        var isAnswered = false
+    }
+
+    /// The first version whose response can name a new leader.
     static let hintVersion: Int16 = 10
-    /// About the memory that one takes without its lists.
+    /// The approximate size of the object without its lists.
     private static let memoryByteCount = 192
 
     private let broker: BrokerLane
-    /// Read into before `start`.
+    /// The handler decodes into this before `start`, which overwrites all of it and reuses its lists.
     var request = FlatProduceRequest()
-    /// Nil between requests.
+    /// Nil between requests. Not part of `produce`, because other lanes read it while this one changes that.
     private var current: RequestContext?
-    private var terms = ProduceOptions()
-    private var groups = ProduceLaneBatches()
-    private var pendingGroupCount = 0
-    private var timer: TimerID?
-    private var isAnswered = false
+    private var produce = Produce()
 
     init(_ broker: BrokerLane) { self.broker = broker }
 
@@ -37,22 +44,23 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return current
     }
 
-    /// - Parameter frame: holds the batches, which are handed on without a copy.
+    /// - Parameter frame: holds the record batches, which are passed on without a copy.
     func start(_ context: RequestContext, _ frame: BufferSlice, acks: RequiredAcks) {
         current = context
-        isAnswered = false
-        terms = ProduceOptions(
-            acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
-            transactionalID: request.transactionalID ?? "",
-            isStreamed: context.byteCount >= StreamDelay.requestByteCount
-                && (acks != .all || Self.hasRoomInWindow(context.connection)))
+        produce = Produce(
+            options: ProduceOptions(
+                acks: acks, version: context.version, timeoutMilliseconds: Int64(request.timeoutMilliseconds),
+                transactionalID: request.transactionalID ?? "",
+                isStreamed: context.byteCount >= StreamDelay.requestByteCount
+                    && (acks != .all || Self.hasRoomInWindow(context.connection))))
         split(frame, context)
-        if pendingGroupCount == 0 { return answer() }
-        // Groups of this lane may be done at once, the last of them with an answer.
-        for group in groups where !group.start() { finish(group) }
-        if !isAnswered && acks == .all {
+        if produce.pendingBatchCount == 0 { return answer() }
+        // The batch of this lane can finish inside `start`, and so answer the request during the loop.
+        for batch in produce.batches where !batch.start() { finish(batch) }
+        if !produce.isAnswered && acks == .all {
             let lane = broker.core.lane
-            timer = lane.schedule(at: lane.moment(afterMilliseconds: terms.timeoutMilliseconds), self)
+            let end = lane.moment(afterMilliseconds: produce.options.timeoutMilliseconds)
+            produce.timer = lane.schedule(at: end, self)
         }
     }
 
@@ -61,42 +69,42 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         return state?.producerWindow.hasRoom(inFlight: connection.requestsInFlight) ?? false
     }
 
-    /// Gives each batch to the group of its partition's lane.
+    /// Gives each record batch to the `ProduceLaneBatch` of its partition's lane.
     private func split(_ frame: BufferSlice, _ context: RequestContext) {
-        let isByID = terms.version >= RequestedTopic.firstVersionWithID
+        let isByID = produce.options.version >= RequestedTopic.firstVersionWithID
         for topic in request.topics {
             var refusal = Self.refusal(of: topic.name, isByID: isByID)
             if broker.isAuthorizing, !topic.name.isEmpty, !context.allows(.write, .topic, topic.name) {
                 refusal = ProduceAnswer(.topicAuthorizationFailed)
             }
             for number in topic.partitions {
-                let batch = request.batches[number]
-                let partition = TopicPartition(topic: topic.name, partition: batch.partition)
-                group(of: partition).add(
+                let asked = request.batches[number]
+                let partition = TopicPartition(topic: topic.name, partition: asked.partition)
+                laneBatch(of: partition).add(
                     ProducePart(
                         number: number, partition: partition, topicID: topic.topicID,
-                        records: slice(batch.records, of: frame)), refusal: refusal)
+                        records: slice(asked.records, of: frame)), refusal: refusal)
             }
         }
     }
 
-    /// Why nothing goes to a topic of this name.
+    /// The error for a topic that clients cannot write to; nil for all others.
     private static func refusal(of name: String, isByID: Bool) -> ProduceAnswer? {
         if name.isEmpty { return ProduceAnswer(isByID ? .unknownTopicID : .invalidTopicException) }
         guard InternalTopics.contains(name) else { return nil }
         return ProduceAnswer(.invalidTopicException, "the topic is written by the broker only")
     }
 
-    private func group(of partition: TopicPartition) -> ProduceLaneBatch {
+    private func laneBatch(of partition: TopicPartition) -> ProduceLaneBatch {
         let lane = broker.placement.lane(of: partition)
-        for group in groups where group.owner.index == lane { return group }
-        let group =
+        for batch in produce.batches where batch.owner.index == lane { return batch }
+        let batch =
             broker.memory.produceGroups[lane].take()
             ?? ProduceLaneBatch(home: broker, owner: broker.siblings.all[lane])
-        group.begin(self, terms)
-        groups.add(group)
-        pendingGroupCount += 1
-        return group
+        batch.begin(self, produce.options)
+        produce.batches.add(batch)
+        produce.pendingBatchCount += 1
+        return batch
     }
 
     private func slice(_ range: Range<Int>?, of frame: BufferSlice) -> BufferSlice? {
@@ -107,44 +115,48 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
 
     // MARK: Answers of the lanes
 
-    /// The group has an answer for each of its parts, or its lane has ended.
-    func finish(_ group: ProduceLaneBatch) {
-        if isAnswered { return }
-        group.isFinished = true
-        pendingGroupCount -= 1
-        if pendingGroupCount == 0 { answer() }
+    /// A lane has an answer for each of its parts, or has stopped.
+    func finish(_ batch: ProduceLaneBatch) {
+        if produce.isAnswered { return }
+        batch.link.isFinished = true
+        if !batch.isAcknowledged { produce.isAcknowledged = false }
+        produce.waits.add(batch)
+        produce.pendingBatchCount -= 1
+        if produce.pendingBatchCount == 0 { answer() }
     }
 
-    /// Time is up: what is not acknowledged is answered so, and stays in the log.
+    /// The time-out has ended. Unacknowledged parts get REQUEST_TIMED_OUT, but their records stay in the log.
     func timerFired(_ tag: UInt64) {
-        timer = nil
-        if isAnswered { return }
-        for group in groups where !group.isFinished { group.abandon() }
+        produce.timer = nil
+        if produce.isAnswered { return }
+        for batch in produce.batches where !batch.link.isFinished { batch.abandon() }
         answer()
     }
 
     private func answer() {
-        if isAnswered { return }
-        isAnswered = true
+        if produce.isAnswered { return }
+        produce.isAnswered = true
         let (context, core) = (context, broker.core)
-        if let timer = timer.take() { core.lane.cancel(timer) }
-        let waits = ProduceWaits(groups, arrival: context.arrival)
-        if !groups.allSatisfy(\.isAcknowledged) {
+        if let timer = produce.timer.take() { core.lane.cancel(timer) }
+        let hasTimedOut = produce.pendingBatchCount > 0
+        if hasTimedOut || !produce.isAcknowledged {
             answerEach(context)
-        } else if terms.acks == .none {
+        } else if produce.options.acks == .none {
             context.completeWithoutResponse()
         } else {
             acknowledge(context)
         }
-        if terms.acks != .none { waits?.note(in: core.metrics) }
+        if produce.options.acks != .none && !hasTimedOut {
+            produce.waits.note(in: core.metrics, arrival: context.arrival)
+        }
         retire(context)
     }
 
-    /// Leaves all objects to later requests, unless time was up: other lanes may still work with them then.
+    /// Returns all objects to the lane's memory, except after a time-out: other lanes may still use them.
     private func retire(_ context: RequestContext) {
-        let used = exchange(&groups, with: ProduceLaneBatches())
-        if pendingGroupCount > 0 { return }
-        for group in used { group.retire() }
+        let used = exchange(&produce.batches, with: ProduceLaneBatches())
+        if produce.pendingBatchCount > 0 { return }
+        for batch in used { batch.retire() }
         current = nil
         context.retire()
         let listByteCount = request.topics.reservedByteCount + request.batches.reservedByteCount
@@ -195,8 +207,8 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                 })
         }
         if let firstFailure { log(firstFailure.name, firstFailure.answer) }
-        if terms.acks == .none {
-            // There is no other way to say so: the client asks for metadata again when it connects.
+        if produce.options.acks == .none {
+            // Only closing can report an error: the client refreshes its metadata when it reconnects.
             if firstFailure != nil {
                 context.connection.close(because: "a produce request without answer failed")
             }
@@ -210,10 +222,10 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                 }))
     }
 
-    /// Asked for in the order of the parts.
+    /// The answer for a part. Must be called with rising numbers.
     private func answer(of number: Int) -> ProduceAnswer {
-        for group in groups where group.isFinished {
-            if let answer = group.takeAnswer(of: number) { return answer }
+        for batch in produce.batches where batch.link.isFinished {
+            if let answer = batch.takeAnswer(of: number) { return answer }
         }
         return ProduceAnswer(.requestTimedOut)
     }
@@ -235,39 +247,34 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     }
 }
 
-/// The groups of one request, linked to each other, which needs no memory of its own.
+/// The lane batches of one request as a linked list, which needs no allocation.
 private struct ProduceLaneBatches: Sequence, IteratorProtocol {
     private var first: ProduceLaneBatch?
 
-    mutating func add(_ group: ProduceLaneBatch) {
-        group.next = first
-        first = group
+    mutating func add(_ batch: ProduceLaneBatch) {
+        batch.link.next = first
+        first = batch
     }
 
     mutating func next() -> ProduceLaneBatch? {
-        defer { first = first?.next }
+        defer { first = first?.link.next }
         return first
     }
 }
 
 /// How long a produce request has waited for the log of this broker, and then for followers.
 private struct ProduceWaits {
-    private var start: UInt64
+    private var appendTime: UInt64 = 0
     private var storeTime: UInt64?
 
-    /// Nil if time was up before all groups had an answer.
-    init?(_ groups: ProduceLaneBatches, arrival: UInt64) {
-        start = arrival
-        for group in groups {
-            if !group.isFinished { return nil }
-            start = max(start, group.appendTime)
-            if let time = group.storeTime { storeTime = max(storeTime ?? 0, time) }
-        }
+    mutating func add(_ finished: ProduceLaneBatch) {
+        appendTime = max(appendTime, finished.appendTime)
+        if let time = finished.storeTime { storeTime = max(storeTime ?? 0, time) }
     }
 
-    /// The request has its response.
-    func note(in metrics: LaneMetrics) {
-        metrics.noteWait(.disk, from: start, to: storeTime ?? metrics.lastEnd)
+    /// Records the waits. Called after the response.
+    func note(in metrics: LaneMetrics, arrival: UInt64) {
+        metrics.noteWait(.disk, from: max(arrival, appendTime), to: storeTime ?? metrics.lastEnd)
         if let storeTime { metrics.noteWait(.replication, from: storeTime, to: metrics.lastEnd) }
     }
 }
