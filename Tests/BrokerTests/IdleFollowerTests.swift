@@ -25,16 +25,17 @@ private final class FollowedBroker {
     }
 
     /// The metadata of both partitions change.
-    func apply(inSync: [Int32], partitionEpoch: Int32) {
+    func apply(inSync: [Int32], partitionEpoch: Int32, isThrottled: Bool = false) {
         var settings = LogConfiguration()
         settings.retentionMilliseconds = 1
         for number in 0...1 as ClosedRange<Int32> {
-            fixture.core.replicas.apply(
-                PartitionAssignment(
-                    partition: TopicPartition(topic: "events", partition: number),
-                    topicID: TopicID(UniqueID(high: 7, low: 7)), leader: 1, leaderEpoch: LeaderEpoch(0),
-                    partitionEpoch: partitionEpoch, replicas: [1, 2], inSyncReplicas: inSync,
-                    minimumInSyncReplicas: 1, settings: settings), nodeID: 1)
+            var assignment = PartitionAssignment(
+                partition: TopicPartition(topic: "events", partition: number),
+                topicID: TopicID(UniqueID(high: 7, low: 7)), leader: 1, leaderEpoch: LeaderEpoch(0),
+                partitionEpoch: partitionEpoch, replicas: [1, 2], inSyncReplicas: inSync,
+                minimumInSyncReplicas: 1, settings: settings)
+            assignment.isThrottledAsLeader = isThrottled
+            fixture.core.replicas.apply(assignment, nodeID: 1)
         }
         fixture.settle()
     }
@@ -184,5 +185,42 @@ struct IdleFollowerTests {
         broker.fixture.core.begin(image)
         try broker.askAtOnce(1)
         #expect(broker.responseCount == 2)
+    }
+}
+
+@Suite("Fetches of throttled followers")
+struct ThrottledFollowerTests {
+    /// A follower that is not in sync waits for a record, which the throttle holds back for so long.
+    private func throttled(milliseconds: Int) throws -> FollowedBroker {
+        let broker = try FollowedBroker(inSync: [1])
+        broker.apply(inSync: [1], partitionEpoch: 1, isThrottled: true)
+        try broker.produce()
+        let throttle = broker.fixture.core.replicas.throttles.leader
+        // A byte in a millisecond, after a first second's worth that is free.
+        throttle.setRate(1000)
+        broker.fixture.advance(milliseconds: 1000)
+        throttle.record(1000 + milliseconds, now: broker.fixture.core.monotonicTime)
+        try broker.poll([(0, 0)])
+        return broker
+    }
+
+    @Test("a fetch gets its records when the throttle ends, before its wait time is over")
+    func resumes() throws {
+        let broker = try throttled(milliseconds: 200)
+        broker.fixture.advance(milliseconds: 190)
+        #expect(broker.responseCount == 0)
+        broker.fixture.advance(milliseconds: 20)
+        #expect(try broker.news().map { $0.records?.range?.isEmpty } == [false])
+    }
+
+    @Test("the wait time ends on time, also after the throttle has ended and begun again")
+    func deadline() throws {
+        let broker = try throttled(milliseconds: 200)
+        broker.fixture.core.replicas.throttles.leader.record(700, now: broker.fixture.core.monotonicTime)
+        broker.fixture.advance(milliseconds: 210)
+        broker.fixture.advance(milliseconds: 280)
+        #expect(broker.responseCount == 0)
+        broker.fixture.advance(milliseconds: 20)
+        #expect(try broker.news().map { $0.records?.byteCount ?? 0 } == [0])
     }
 }
