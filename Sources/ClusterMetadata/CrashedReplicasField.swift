@@ -9,9 +9,7 @@ internal import RecordFormat
 ///     4      the replica's node ID
 ///     4      the leader epoch of the replica's last record
 ///     8      the replica's log end offset, or -1 if its broker has not reported it
-public enum CrashedReplicasField {
-    private static let tag: UInt32 = 10_000
-
+extension CrashedReplicasField {
     /// Encodes the list of crashed replicas, which replaces the partition's previous list.
     public static func make(_ replicas: [CrashedReplica]) -> UnknownTaggedField {
         var writer = ByteWriter()
@@ -20,12 +18,12 @@ public enum CrashedReplicasField {
             writer.write(replica.logEnd?.epoch.rawValue ?? -1)
             writer.write(replica.logEnd?.offset.rawValue ?? -1)
         }
-        return UnknownTaggedField(tag: tag, bytes: writer.bytes)
+        return make(bytes: writer.bytes)
     }
 
     /// Decodes the crashed replicas from a record's tagged fields; nil if the field is absent.
     static func read(_ fields: [UnknownTaggedField]) -> [CrashedReplica]? {
-        guard let bytes = fields.first(where: { $0.tag == tag })?.bytes else { return nil }
+        guard let bytes = bytes(in: fields) else { return nil }
         var reader = ByteReader(bytes.span.bytes)
         var replicas: [CrashedReplica] = []
         while let nodeID = try? reader.read(Int32.self), let epoch = try? reader.read(Int32.self),

@@ -11,16 +11,14 @@ public import Security
 ///   OpenSSL's spelling.
 /// - In the principal of an Envelope request, the regular field has OpenSSL's spelling, because earlier
 ///   releases expect it. This field has Kafka's spelling.
-public enum OtherPrincipalField {
-    private static let tag: UInt32 = 10_000
-
+extension OtherPrincipalField {
     /// Encodes the principal as a tagged field. Returns no field if `principal` is nil.
     public static func make(_ principal: Principal?) -> [UnknownTaggedField] {
-        principal.map { [UnknownTaggedField(tag: tag, bytes: Array($0.description.utf8))] } ?? []
+        principal.map { [make(text: $0.description)] } ?? []
     }
 
     /// Decodes the principal from tagged fields; nil if the field is absent.
     public static func read(_ fields: [UnknownTaggedField]) -> Principal? {
-        fields.first { $0.tag == tag }.flatMap { Principal(String(decoding: $0.bytes, as: UTF8.self)) }
+        text(in: fields).flatMap { Principal($0) }
     }
 }
