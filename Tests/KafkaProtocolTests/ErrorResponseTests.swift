@@ -38,8 +38,7 @@ struct ErrorResponseTests {
     func versions() throws {
         var count = 0
         func check<Request: RequestMessage>(_ type: Request.Type) throws {
-            // Version 0 of ElectLeaders has no room for the error code of the whole response.
-            for version in type.versions where type.apiKey != .electLeaders || version > 0 {
+            for version in type.versions {
                 let request = try random(type, version, seed: UInt64(version) + 1)
                 guard let response = request.errorResponse(Self.code) else { continue }
                 #expect(throws: Never.self, "\(type.name) \(version)") {

@@ -37,7 +37,9 @@ enum ElectionHandler {
                         }))
             case .failure(let refusal):
                 context.note("leaders not elected", refusal)
-                context.respond(ElectLeadersResponse(errorCode: refusal.code))
+                // Version 0 has error codes only for partitions.
+                context.respond(
+                    request.errorResponse(refusal.code) ?? ElectLeadersResponse(errorCode: refusal.code))
             }
         }
     }

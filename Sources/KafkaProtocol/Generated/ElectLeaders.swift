@@ -127,7 +127,7 @@ public struct ElectLeadersResponse: ResponseMessage {
     /// In all versions.
     public var throttleTimeMilliseconds: Int32
 
-    /// In versions 1+.
+    /// In versions 1+, left out where a version lacks it.
     public var errorCode: ErrorCode
 
     /// In all versions.
@@ -161,11 +161,7 @@ public struct ElectLeadersResponse: ResponseMessage {
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         let version = writer.version
         writer.int32(throttleTimeMilliseconds)
-        if version >= 1 {
-            writer.int16(errorCode.rawValue)
-        } else if errorCode != ErrorCode(0) {
-            throw writer.cannotCarry("errorCode")
-        }
+        if version >= 1 { writer.int16(errorCode.rawValue) }
         try writer.structures(replicaElectionResults, "replicaElectionResults")
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
