@@ -2,8 +2,7 @@ internal import Base
 internal import RecordFormat
 internal import SystemIO
 
-/// Recovers the files of one log to a consistent state. The caller must then perform `RecoveredLog.syncs`.
-/// Runs on any one thread.
+/// Recovers the files of one log, on any one thread. The caller must then perform `RecoveredLog.syncs`.
 struct LogRecovery {
     let opening: LogOpening
     let place: LogPlace

@@ -1,3 +1,5 @@
+internal import Base
+
 /// Writes a type for each tagged field that dmq adds to Kafka's messages.
 ///
 /// The values stay in `unknownTaggedFields` and are decoded on demand. So they do not enlarge the structures

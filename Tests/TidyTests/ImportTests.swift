@@ -130,6 +130,8 @@ func unusedDependencyFaults(_ files: [ProjectFile], targets: [String: [String]])
 func unsharedSortFaults(_ files: [ProjectFile], targets: [String: [String]]) -> [Fault] {
     files.compactMap { file in
         guard let target = file.target, targets[target]?.contains("Base") == true,
+            // Generated code sorts only in functions that are not optimized.
+            !file.path.holds("/Generated/"),
             let line = file.code.firstIndex(where: {
                 $0.holds("sort") && $0.contains(/\bsort(ed)?(\(| \{)/.wordBoundaryKind(.simple))
             }),

@@ -1,7 +1,7 @@
 import Testing
 
-/// Recorded releases that docs/upgrades.md does not list, and listed ones that `--version` could not tell from
-/// this build.
+/// Recorded releases that docs/upgrades.md does not list, and listed ones that `--version` could not tell
+/// from this build.
 func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func text(_ path: String) -> String { files.first { $0.path == path }?.text ?? "" }
     func numbers(_ version: Substring) -> [Int] { version.split(separator: ".").compactMap { Int($0) } }
