@@ -17,7 +17,6 @@ enum OpenAPIDocument {
                     "description",
                     "Topics, records, groups and the state of a dmq cluster, for people and scripts. "
                         + "Every listener serves it beside Kafka's protocol.")
-                json.object("license") { $0.field("name", "Apache-2.0") }
             }
             json.array("servers") { json in json.object { $0.field("url", "/") } }
             json.object("paths") { writePaths(&$0) }
