@@ -150,6 +150,9 @@ let package = Package(
         // Level 3: what the cluster's metadata says.
         library("ClusterMetadata", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
 
+        // Level 3: placement, drain, health, lag and offset reset, as pure functions.
+        library("ClusterRules", ["Base", "Names", "RecordFormat"]),
+
         // Level 3: who leads, and who waits.
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
 
@@ -169,7 +172,7 @@ let package = Package(
             [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security",
                 "KafkaProtocol",
-                "ClusterMetadata", "RaftConsensus",
+                "ClusterMetadata", "ClusterRules", "RaftConsensus",
             ]),
 
         // Level 4: who keeps groups and what they have committed.
@@ -183,6 +186,24 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
+                "ClusterRules",
+            ]),
+
+        // Level 5: what the commands that manage a cluster share, and draining a broker.
+        library("ClusterTools", ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
+
+        // Level 6: backup and restore; export of metadata to SQLite.
+        library(
+            "ClusterBackup",
+            [
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
+                "ClusterTools",
+            ]),
+        library(
+            "ClusterExport",
+            [
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "ClusterRules",
+                "DMQClient", "ClusterTools", "CSQLite",
             ]),
 
         // Level 6: a node for the tests of other programs.
@@ -195,7 +216,7 @@ let package = Package(
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
                 "Transport",
                 "Security",
-                "Broker", "CMicrohttpd", "CConsole",
+                "ClusterRules", "Broker", "CMicrohttpd", "CConsole",
             ]),
 
         // Level 6: what reads the schemas and writes Swift.
@@ -207,7 +228,8 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
                 "Security", "DMQClient", "Broker",
-                "AdminHTTP", "CSQLite",
+                "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
+                "ClusterExport",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
@@ -260,8 +282,12 @@ let package = Package(
             "RaftControllerTests",
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
-                "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit",
+                "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit", "ClusterRules",
             ]),
+        tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
+        tests(
+            "ClusterToolsTests",
+            ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests", ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators"]),
         tests(
@@ -279,7 +305,8 @@ let package = Package(
                 "DMQClient", "EmbeddedBroker",
             ]),
         tests(
-            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+            "AdminHTTPTests",
+            ["Base", "TextFormats", "RecordFormat", "Settings", "ClusterRules", "AdminHTTP", "dmq"],
             exclude: ["clients"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
@@ -298,7 +325,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
                 "LogStorage", "Settings", "dmq",
-                "dmq-dump-log", "dmq-bench", "DMQClient",
+                "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools",
             ]),
         tests(
             "CompatibilityTests", ["DMQClient", "EmbeddedBroker", "dmq"], exclude: ["clients", "Released"]),

@@ -1,3 +1,4 @@
+internal import ClusterRules
 internal import RecordFormat
 
 /// Why a group does not get further in a partition that has records for it.
@@ -21,12 +22,14 @@ enum GroupStandstill: String, CaseIterable {
         var endOffset: Int64
         /// Timestamp of the record at the offset.
         var nextMilliseconds: Int64?
+
+        var lag: Int64 { GroupLag.recordCount(committed: Offset(offset), end: Offset(endOffset)) }
     }
 
     /// Whether a commit and the next record are both older than `patience`: a group that works through its
     /// records commits meanwhile, and one that waits for records has no old one before it.
     static func isStill(_ progress: Progress, now: Int64, patience: Int64) -> Bool {
-        guard progress.endOffset > progress.offset else { return false }
+        guard progress.lag > 0 else { return false }
         if progress.offset < progress.startOffset { return true }
         guard let committed = progress.committedMilliseconds, let next = progress.nextMilliseconds else {
             return false

@@ -12,10 +12,11 @@ enum OffsetQuestion {
     ///   nobody answers is left out.
     /// - Returns: for each partition that there is; the offset is -1 where no record is as young as asked.
     static func ask(
-        _ partitions: [TopicPartition], _ timestamp: Int64, _ call: Call, everywhere: Bool = false
+        _ partitions: [TopicPartition], _ timestamp: Int64, _ call: Call, everywhere: Bool = false,
+        isolationLevel: Int8 = RecordEndpoints.committed
     ) throws(RequestRefusal) -> [(partition: TopicPartition, offset: Offset)] {
         if partitions.isEmpty { return [] }
-        let request = request(partitions, timestamp, replicaID: consumerID)
+        let request = request(partitions, timestamp, replicaID: consumerID, isolationLevel: isolationLevel)
         var found: [(partition: TopicPartition, offset: Offset)] = []
         var answers = try call.ask(request, version: 7).topics
         if everywhere, answers.contains(where: { $0.partitions.contains { isElsewhere($0.errorCode) } }) {
@@ -36,6 +37,16 @@ enum OffsetQuestion {
             }
         }
         return found
+    }
+
+    /// Offsets to compare with those of a group. The latest one is the high watermark, as in Kafka's tools:
+    /// a consumer with `read_uncommitted` commits offsets after the last stable offset. Partitions whose
+    /// leader does not respond are missing.
+    static func askForGroups(
+        _ partitions: some Sequence<TopicPartition>, _ timestamp: Int64, _ call: Call
+    ) throws(RequestRefusal) -> [TopicPartition: Offset] {
+        let found = try ask(Array(partitions), timestamp, call, everywhere: true, isolationLevel: uncommitted)
+        return Dictionary(found.map { ($0.partition, $0.offset) }, uniquingKeysWith: { first, _ in first })
     }
 
     /// Asks the leader of one partition, whichever broker it is.
@@ -84,13 +95,15 @@ enum OffsetQuestion {
     }
 
     private static let consumerID: Int32 = -1
+    private static let uncommitted: Int8 = 0
 
     private static func request(
-        _ partitions: [TopicPartition], _ timestamp: Int64, replicaID: Int32
+        _ partitions: [TopicPartition], _ timestamp: Int64, replicaID: Int32,
+        isolationLevel: Int8 = RecordEndpoints.committed
     ) -> ListOffsetsRequest {
         let topics = NameDictionary(grouping: partitions, by: \.topic).sorted { $0.key < $1.key }
         return ListOffsetsRequest(
-            replicaID: replicaID, isolationLevel: RecordEndpoints.committed,
+            replicaID: replicaID, isolationLevel: isolationLevel,
             topics: topics.map { topic, partitions in
                 ListOffsetsRequest.ListOffsetsTopic(
                     name: topic,

@@ -5,7 +5,6 @@ import SystemIO
 
 /// `dmq-bench acl`: how many decisions about access a core makes each second, with many entries.
 struct AclCommand {
-    static let name = "acl"
     static let description = CommandDescription(
         name: "dmq-bench acl", summary: "Measures decisions about access.",
         options: [

@@ -2,6 +2,10 @@ internal import CommandLineKit
 
 /// What `dmq-bench` understands, but for what measures a cluster from outside.
 enum BenchCommand {
+    enum Action: String, CommandAction {
+        case storage, broker
+    }
+
     static let description = CommandDescription(
         name: "dmq-bench", summary: "Measures dmq beside the least that the same work needs in C.",
         subcommands: [StorageCommand.description, BrokerCommand.description],

@@ -4,6 +4,10 @@ import SystemIO
 
 /// What `dmq-bench storage` understands.
 enum StorageCommand {
+    enum Action: String, CommandAction {
+        case append, read, recover, lookup, open, endure, check, all
+    }
+
     static let description = CommandDescription(
         name: "storage", summary: "Measures the storage engine.", options: options,
         subcommands: [
@@ -26,10 +30,11 @@ enum StorageCommand {
     static func run(_ command: ParsedCommand) throws -> Int32 {
         let options = StorageOptions(command)
         if let fault = options.fault { throw BenchmarkError.wrongOptions(fault) }
-        switch command.path.last {
-        case "endure": try EndureCommand(options).endure()
-        case "check": return try EndureCommand(options).check() ? 0 : 1
-        default: try StorageSuite(options).run(command.path.last ?? "all")
+        let action = Action(command)
+        switch action {
+        case .endure: try EndureCommand(options).endure()
+        case .check: return try EndureCommand(options).check() ? 0 : 1
+        case .append, .read, .recover, .lookup, .open, .all: try StorageSuite(options).run(action)
         }
         return 0
     }

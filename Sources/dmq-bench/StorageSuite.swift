@@ -8,22 +8,23 @@ struct StorageSuite {
 
     init(_ options: StorageOptions) { self.options = options }
 
-    /// - Parameter name: of the subcommand.
-    func run(_ name: String) throws { try Suite.run(benchmarks(name), options.suite) }
+    func run(_ action: StorageCommand.Action) throws { try Suite.run(benchmarks(action), options.suite) }
 
     /// In the steady state there are none, which a test shows; a whole run also rolls segments and grows
     /// indexes.
     private static let allocationsOfGrowth = 0.01
 
-    func benchmarks(_ name: String) -> [Suite.Maker] {
+    func benchmarks(_ action: StorageCommand.Action) -> [Suite.Maker] {
         let options = options
-        switch name {
-        case "append": return [{ try AppendBenchmark(options, $0) }]
-        case "read": return [{ try ReadBenchmark(options, $0) }]
-        case "recover": return [{ try RecoverBenchmark(options, $0) }]
-        case "lookup": return [{ LookupBenchmark(options, $0) }]
-        case "open": return [{ try OpenBenchmark(options, $0) }]
-        default: return all
+        switch action {
+        case .append: return [{ try AppendBenchmark(options, $0) }]
+        case .read: return [{ try ReadBenchmark(options, $0) }]
+        case .recover: return [{ try RecoverBenchmark(options, $0) }]
+        case .lookup: return [{ LookupBenchmark(options, $0) }]
+        case .open: return [{ try OpenBenchmark(options, $0) }]
+        case .all: return all
+        // These compare nothing, and their command runs them itself.
+        case .endure, .check: return []
         }
     }
 

@@ -5,27 +5,18 @@ internal import CommandLineKit
 /// - Returns: its exit status.
 func run(_ arguments: [String]) async -> Int32 {
     do {
-        if let kind = arguments.first.flatMap({ TrafficKind(rawValue: $0) }) {
-            return try await TrafficCommand.run(kind, Array(arguments.dropFirst()))
+        if let name = arguments.first, let tool = BenchTool(rawValue: name) {
+            return try await run(tool, Array(arguments.dropFirst()))
         }
-        if arguments.first == TopicsCommand.name {
-            return try await TopicsCommand.run(Array(arguments.dropFirst()))
-        }
-        if arguments.first == ClientCommand.name {
-            return try await ClientCommand.run(Array(arguments.dropFirst()))
-        }
-        if arguments.first == AclCommand.name { return try runAcl(Array(arguments.dropFirst())) }
-        if arguments.first == TLSCommand.name {
-            return try await TLSCommand.run(Array(arguments.dropFirst()))
-        }
-        if arguments.first == "metadata" { return try runMetadata(Array(arguments.dropFirst())) }
         switch try CommandLineParser(BenchCommand.description).parse(arguments) {
         case .help(let text):
             print(text, terminator: "")
             return 0
         case .run(let command):
-            return command.path.first == BrokerCommand.name
-                ? try BrokerCommand.run(command) : try StorageCommand.run(command)
+            switch BenchCommand.Action(command, depth: 0) {
+            case .storage: return try StorageCommand.run(command)
+            case .broker: return try BrokerCommand.run(command)
+            }
         }
     } catch let error as CommandLineError {
         dmq_show("dmq-bench: \(error)\n")
@@ -34,6 +25,26 @@ func run(_ arguments: [String]) async -> Int32 {
         dmq_show("dmq-bench: \(error)\n")
         if case BenchmarkError.wrongOptions = error { return CommandLineError.exitStatus }
         return 1
+    }
+}
+
+/// The commands that parse their own command line, and have a `--help` of their own.
+enum BenchTool: String {
+    case produce, consume, mixed, topics, client, acl, tls, metadata
+    case endToEnd = "end-to-end"
+}
+
+func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
+    switch tool {
+    case .produce: try await TrafficCommand.run(.produce, arguments)
+    case .consume: try await TrafficCommand.run(.consume, arguments)
+    case .endToEnd: try await TrafficCommand.run(.endToEnd, arguments)
+    case .mixed: try await TrafficCommand.run(.mixed, arguments)
+    case .topics: try await TopicsCommand.run(arguments)
+    case .client: try await ClientCommand.run(arguments)
+    case .acl: try runAcl(arguments)
+    case .tls: try await TLSCommand.run(arguments)
+    case .metadata: try runMetadata(arguments)
     }
 }
 

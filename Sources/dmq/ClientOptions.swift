@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -83,6 +84,21 @@ enum ClientOptions {
         }
     }
 
+    /// Runs `body` with a client and the standard output, which is flushed afterwards.
+    /// - Parameter body: returns whether everything has succeeded.
+    /// - Returns: the exit status.
+    static func withOutput(
+        _ command: ParsedCommand, propertiesName: String = "config",
+        _ body: (Client, Output) async throws -> Bool
+    ) async throws -> Int32 {
+        try await withClient(command, propertiesName: propertiesName) { client in
+            let output = Output()
+            let isClean = try await body(client, output)
+            try output.flush()
+            return isClean ? 0 : 1
+        }
+    }
+
     /// - Parameters:
     ///   - file: the value of `--config`; nil uses the environment.
     ///   - pairs: the values of `-X`.
@@ -114,11 +130,9 @@ extension Admin {
     }
 }
 
-/// A command that cannot be carried out.
-struct CommandFailure: Error, CustomStringConvertible {
-    let description: String
-
-    init(_ description: String) { self.description = description }
+extension Unavailable {
+    /// Prints the reasons on the standard error.
+    func complain() { for line in lines { Program.complain(line) } }
 }
 
 /// The standard output with a buffer.

@@ -1,12 +1,8 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
-
-extension Sequence where Element == TopicPartition {
-    /// By topic, then by number.
-    func inOrder() -> [TopicPartition] { sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) } }
-}
 
 /// Topics and partitions on the command line: `events`, `events:0,3`.
 struct PartitionChoice: CustomStringConvertible {

@@ -12,6 +12,18 @@ struct Subcommand: Sendable {
     let run: @Sendable (ParsedCommand) async throws -> Int32
 }
 
+extension Subcommand {
+    /// A command with subcommands of its own, which `run` gets as cases of an enum.
+    init<Action: CommandAction>(
+        description: CommandDescription,
+        dispatch: @escaping @Sendable (Action, ParsedCommand) async throws -> Int32
+    ) {
+        invariant(
+            Action.matches(description), "the cases of \(Action.self) differ from dmq \(description.name)")
+        self.init(description: description, run: { try await dispatch(Action($0), $0) })
+    }
+}
+
 /// The program `dmq`: a table of commands, one file each.
 enum Program {
     static let commands: [Subcommand] = [

@@ -26,6 +26,14 @@ private func sample(milliseconds: UInt64) -> Sample {
 
 @Suite("dmq-bench")
 struct BenchTests {
+    @Test("each subcommand in the help has a case in the dispatch")
+    func subcommands() {
+        #expect(BenchCommand.Action.matches(BenchCommand.description))
+        #expect(StorageCommand.Action.matches(StorageCommand.description))
+        #expect(BrokerCommand.Action.matches(BrokerCommand.description))
+        #expect(!StorageCommand.Action.matches(BrokerCommand.description))
+    }
+
     @Test("options that are not given are those of a fresh StorageOptions")
     func defaults() throws {
         #expect(try parse() == StorageOptions())
@@ -121,24 +129,25 @@ struct BenchTests {
     }
 
     /// Each benchmark with sizes that take no time, by its name.
-    static let benchmarks: [(name: String, change: @Sendable (inout StorageOptions) -> Void)] = [
-        ("append", { $0.durability = .pageCache }),
-        ("append", { $0.recycles = true }),
-        (
-            "append",
-            {
-                $0.durability = .synced
-                $0.appenderCount = 8
-                $0.partitionCount = 2
-                $0.road = .queued
-            }
-        ),
-        ("append", { $0.backEnd = .epoll }),
-        ("read", { $0.codec = .lz4 }),
-        ("recover", { $0.batchByteCount = 4096 }),
-        ("lookup", { _ in }),
-        ("open", { _ in }),
-    ]
+    static let benchmarks: [(name: StorageCommand.Action, change: @Sendable (inout StorageOptions) -> Void)] =
+        [
+            (.append, { $0.durability = .pageCache }),
+            (.append, { $0.recycles = true }),
+            (
+                .append,
+                {
+                    $0.durability = .synced
+                    $0.appenderCount = 8
+                    $0.partitionCount = 2
+                    $0.road = .queued
+                }
+            ),
+            (.append, { $0.backEnd = .epoll }),
+            (.read, { $0.codec = .lz4 }),
+            (.recover, { $0.batchByteCount = 4096 }),
+            (.lookup, { _ in }),
+            (.open, { _ in }),
+        ]
 
     @Test("both sides do the same work", arguments: benchmarks.indices)
     func sameWork(index: Int) throws {

@@ -1,3 +1,4 @@
+import ClusterTools
 import CommandLineKit
 import RecordFormat
 import Testing
@@ -189,8 +190,8 @@ import Testing
         }
     }
 
-    @Test("every command is in the scripts for shells", arguments: ["bash", "zsh", "fish"])
-    func completion(shell: String) {
+    @Test("every command is in the scripts for shells", arguments: CompletionScript.Shell.allCases)
+    func completion(shell: CompletionScript.Shell) {
         let text = CompletionScript(Program.description).text(shell)
         for word in [
             "topic", "create", "produce", "consume", "log-dirs", "partitions", "gzip snappy lz4 zstd",

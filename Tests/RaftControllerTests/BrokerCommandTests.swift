@@ -1,5 +1,6 @@
 import Base
 import ClusterMetadata
+import ClusterRules
 import KafkaProtocol
 import RecordFormat
 import Testing

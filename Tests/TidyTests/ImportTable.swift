@@ -54,6 +54,18 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("RaftConsensus", level: 2, ["Base"]),
     ModuleRule("KafkaProtocol", level: 2, ["Base", "Names", "RecordFormat"]),
     ModuleRule("ClusterMetadata", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
+    ModuleRule("ClusterRules", level: 3, ["Base", "Names", "RecordFormat"]),
+    ModuleRule(
+        "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
+    ModuleRule(
+        "ClusterBackup", level: 6,
+        ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient", "ClusterTools"]),
+    ModuleRule(
+        "ClusterExport", level: 6,
+        [
+            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "ClusterRules",
+            "DMQClient", "ClusterTools", "CSQLite",
+        ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
@@ -62,7 +74,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security",
             "KafkaProtocol",
-            "ClusterMetadata",
+            "ClusterMetadata", "ClusterRules",
             "RaftConsensus",
         ]),
     ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
@@ -73,13 +85,14 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
+            "ClusterRules",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
             "Transport", "Security",
-            "Broker", "CMicrohttpd", "CConsole",
+            "ClusterRules", "Broker", "CMicrohttpd", "CConsole",
         ], system: ["Synchronization"]),
     ModuleRule(
         "dmq", level: 7,
@@ -87,7 +100,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
             "Security", "DMQClient", "Broker",
             "AdminHTTP",
-            "CSQLite",
+            "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
         ],
         system: ["Foundation", "Synchronization"]),
     ModuleRule(
@@ -146,8 +159,13 @@ let moduleRules: [ModuleRule] = [
         "RaftControllerTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
-            "RaftController", "RaftConsensus", "SimulationKit",
+            "RaftController", "RaftConsensus", "SimulationKit", "ClusterRules",
         ], system: testing),
+    ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
+    ModuleRule(
+        "ClusterToolsTests", level: testLevel,
+        ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"],
+        system: testing),
     ModuleRule(
         "LogStorageTests", level: testLevel,
         ["Base", "SystemIO", "RecordFormat", "LogStorage", "SimulationKit", "CAllocationCounter"],
@@ -198,7 +216,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
             "LogStorage", "Settings", "dmq",
-            "dmq-dump-log", "dmq-bench", "DMQClient",
+            "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools",
         ], system: testing),
     ModuleRule(
         "DMQClientTests", level: testLevel,
@@ -211,7 +229,7 @@ let moduleRules: [ModuleRule] = [
         "CompatibilityTests", level: testLevel, ["DMQClient", "EmbeddedBroker", "dmq"], system: testing),
     ModuleRule(
         "AdminHTTPTests", level: testLevel,
-        ["Base", "TextFormats", "RecordFormat", "Settings", "AdminHTTP", "dmq"],
+        ["Base", "TextFormats", "RecordFormat", "Settings", "ClusterRules", "AdminHTTP", "dmq"],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, ["Base"], system: testing),
 ]

@@ -17,7 +17,7 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
 /// The modules whose tables may have names of clients as keys.
 private let modulesWithNames = [
     "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
-    "dmq",
+    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.
@@ -39,12 +39,12 @@ private let otherKeys: [String: [String]] = [
     ],
     "words of the program itself": [
         "RaftController/Commands/GrowReplicas.swift", "Broker/Partitions/ReplicaSelector.swift",
-        "AdminHTTP/BodyReader.swift", "AdminHTTP/ConsolePages.swift", "dmq/Export/ClusterRows.swift",
-        "dmq/Export/SQLiteDatabase.swift", "dmq/ProduceCommand.swift",
+        "AdminHTTP/BodyReader.swift", "AdminHTTP/ConsolePages.swift", "ClusterExport/ClusterRows.swift",
+        "ClusterExport/SQLiteDatabase.swift", "dmq/ProduceCommand.swift",
     ],
     "topics that exist, whose names are ASCII": [
         "DMQClient/Administration/Admin+Replication.swift", "DMQClient/Consuming/", "DMQClient/Producing/",
-        "DMQClient/Groups/CoordinatedMember.swift", "dmq/Backup/", "dmq/TopicChoice.swift",
+        "DMQClient/Groups/CoordinatedMember.swift", "ClusterBackup/", "ClusterTools/TopicChoice.swift",
     ],
     "topics in results of the client's public interface": [
         "DMQClient/Administration/Admin.swift", "dmq/Topic/",

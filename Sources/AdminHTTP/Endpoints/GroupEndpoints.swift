@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -126,10 +127,7 @@ enum GroupEndpoints {
         let id = call.text("id")
         let group = try GroupDescription(id, call)
         let offsets = try CommittedOffsets.ask(of: id, call)
-        let ends = try OffsetQuestion.ask(
-            offsets.map(\.partition), OffsetQuestion.latest, call, everywhere: true)
-        let endByPartition = Dictionary(
-            ends.map { ($0.partition, $0.offset.rawValue) }, uniquingKeysWith: { first, _ in first })
+        let ends = try OffsetQuestion.askForGroups(offsets.map(\.partition), OffsetQuestion.latest, call)
         return HTTPAnswer.json { json in
             json.field("groupId", id)
             json.field("type", group.type)
@@ -141,14 +139,14 @@ enum GroupEndpoints {
             var total: Int64 = 0
             json.array("offsets") { json in
                 for committed in offsets {
-                    let end = endByPartition[committed.partition]
-                    let lag = end.map { max($0.subtractingSaturated(committed.offset), 0) }
+                    let end = ends[committed.partition]
+                    let lag = end.map { GroupLag.recordCount(committed: Offset(committed.offset), end: $0) }
                     total = total.addingSaturated(lag ?? 0)
                     json.object { json in
                         json.field("topic", committed.partition.topic)
                         json.field("partition", committed.partition.partition)
                         json.field("offset", committed.offset)
-                        json.field("endOffset", end)
+                        json.field("endOffset", end?.rawValue)
                         json.field("lag", lag)
                     }
                 }

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -69,6 +70,16 @@ enum GroupOffsetEndpoints {
         case offset = "OFFSET"
         case time = "TIME"
         case shift = "SHIFT"
+
+        func with(_ value: Int64) -> OffsetResetTarget {
+            switch self {
+            case .earliest: .earliest
+            case .latest: .latest
+            case .offset: .offset(Offset(value))
+            case .time: .time(Timestamp(value))
+            case .shift: .shift(value)
+            }
+        }
     }
 
     struct Change {
@@ -95,9 +106,9 @@ enum GroupOffsetEndpoints {
         }
         let committed = try CommittedOffsets.ask(of: id, call)
         let places = try places(committed, body, call)
-        let changes = try changes(places, committed, target, value ?? 0, call)
+        let changes = try changes(places, committed, target.with(value ?? 0), call)
         let obstacle = try obstacle(id, call)
-        let changed = Set(changes.map { $0.0.place })
+        let changed = Set(changes.map { $0.place })
         return HTTPAnswer.json { json in
             json.array("missingPartitions") { json in
                 for place in places where !changed.contains(place) {
@@ -108,13 +119,12 @@ enum GroupOffsetEndpoints {
                 }
             }
             json.array("changes") { json in
-                for (change, start, end) in changes {
+                for (place, change) in changes {
                     json.object { json in
-                        write(change, &json)
-                        // Without an offset the group would begin where auto.offset.reset says.
-                        let from = min(max(change.from ?? change.to, start), end)
-                        json.field("repeatedCount", max(from - change.to, 0))
-                        json.field("skippedCount", max(change.to - from, 0))
+                        write(
+                            Change(place: place, from: change.from?.rawValue, to: change.to.rawValue), &json)
+                        json.field("repeatedCount", change.repeatedCount)
+                        json.field("skippedCount", change.skippedCount)
                     }
                 }
             }
@@ -146,36 +156,24 @@ enum GroupOffsetEndpoints {
         return places
     }
 
+    /// Partitions whose leader does not respond are missing.
     private static func changes(
-        _ places: [TopicPartition], _ committed: [CommittedOffsets.Entry], _ target: Target, _ value: Int64,
+        _ places: [TopicPartition], _ committed: [CommittedOffsets.Entry], _ target: OffsetResetTarget,
         _ call: Call
-    ) throws(RequestRefusal) -> [(Change, start: Int64, end: Int64)] {
-        func ask(_ timestamp: Int64) throws(RequestRefusal) -> [TopicPartition: Int64] {
-            Dictionary(
-                try OffsetQuestion.ask(places, timestamp, call, everywhere: true).map {
-                    ($0.partition, $0.offset.rawValue)
-                }, uniquingKeysWith: { first, _ in first })
+    ) throws(RequestRefusal) -> [(place: TopicPartition, change: OffsetChange)] {
+        let starts = try OffsetQuestion.askForGroups(places, OffsetQuestion.earliest, call)
+        let ends = try OffsetQuestion.askForGroups(places, OffsetQuestion.latest, call)
+        var timed: [TopicPartition: Offset] = [:]
+        if let time = target.lookupTimestamp {
+            timed = try OffsetQuestion.askForGroups(places, time.rawValue, call)
         }
-        let (starts, ends) = (try ask(OffsetQuestion.earliest), try ask(OffsetQuestion.latest))
-        let timed = target == .time ? try ask(max(value, 0)) : [:]
         let old = Dictionary(
-            committed.map { ($0.partition, $0.offset) }, uniquingKeysWith: { first, _ in first })
+            committed.map { ($0.partition, Offset($0.offset)) }, uniquingKeysWith: { first, _ in first })
         return places.compactMap { place in
-            guard let start = starts[place], let end = ends[place] else { return nil }
-            let wanted: Int64
-            switch target {
-            case .earliest: wanted = start
-            case .latest: wanted = end
-            case .offset: wanted = value
-            case .time:
-                let found = timed[place] ?? -1
-                // All records are older.
-                wanted = found < 0 ? end : found
-            case .shift: wanted = (old[place] ?? start).addingSaturated(value)
-            }
-            return (
-                Change(place: place, from: old[place], to: min(max(wanted, start), end)), start, end
+            target.change(
+                committed: old[place], start: starts[place], end: ends[place], lookedUp: timed[place]
             )
+            .map { (place, $0) }
         }
     }
 

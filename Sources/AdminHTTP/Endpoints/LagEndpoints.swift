@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -93,15 +94,7 @@ enum LagEndpoints {
 
     // MARK: Progress
 
-    private typealias Offsets = [TopicPartition: Int64]
-
-    private static func offsets(
-        _ partitions: Set<TopicPartition>, _ timestamp: Int64, _ call: Call
-    ) throws(RequestRefusal) -> Offsets {
-        let found = try OffsetQuestion.ask(Array(partitions), timestamp, call, everywhere: true)
-        return Dictionary(
-            found.map { ($0.partition, $0.offset.rawValue) }, uniquingKeysWith: { first, _ in first })
-    }
+    private typealias Offsets = [TopicPartition: Offset]
 
     /// The timestamp of the first record at or after an offset; nil if it cannot be read.
     private static func timestamp(_ place: TopicPartition, at offset: Int64, _ call: Call) -> Int64? {
@@ -119,8 +112,8 @@ enum LagEndpoints {
     ) -> GroupStandstill.Progress? {
         guard let start = starts[entry.partition], let end = ends[entry.partition] else { return nil }
         return GroupStandstill.Progress(
-            offset: entry.offset, committedMilliseconds: entry.milliseconds, startOffset: start,
-            endOffset: end)
+            offset: entry.offset, committedMilliseconds: entry.milliseconds, startOffset: start.rawValue,
+            endOffset: end.rawValue)
     }
 
     private static func write(
@@ -145,8 +138,8 @@ enum LagEndpoints {
         let groups = all.prefix(groupLimit)
         let committed = try CommittedOffsets.ask(of: groups.map(\.groupID), call)
         let partitions = Set(committed.values.joined().map(\.partition))
-        let starts = try offsets(partitions, OffsetQuestion.earliest, call)
-        let ends = try offsets(partitions, OffsetQuestion.latest, call)
+        let starts = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.earliest, call)
+        let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
         let (now, patience) = (call.timestamp, call.integer(Self.patience.name))
         var found: [Found] = []
         var readCount = 0
@@ -155,8 +148,7 @@ enum LagEndpoints {
                 guard var progress = progress(entry, starts, ends) else { continue }
                 // Only records that may turn out to be old are worth a read.
                 let isSilent = now.subtractingSaturated(entry.milliseconds ?? now) >= patience
-                if isSilent, progress.offset >= progress.startOffset, progress.endOffset > progress.offset,
-                    readCount < readLimit
+                if isSilent, progress.offset >= progress.startOffset, progress.lag > 0, readCount < readLimit
                 {
                     readCount += 1
                     progress.nextMilliseconds = timestamp(entry.partition, at: entry.offset, call)
@@ -174,8 +166,10 @@ enum LagEndpoints {
                 for group in groups {
                     json.object { json in
                         GroupEndpoints.writeSummary(group, &json)
-                        let lags = committed[group.groupID]?.map { entry in
-                            max((ends[entry.partition] ?? entry.offset).subtractingSaturated(entry.offset), 0)
+                        let lags = committed[group.groupID]?.compactMap { entry in
+                            ends[entry.partition].map {
+                                GroupLag.recordCount(committed: Offset(entry.offset), end: $0)
+                            }
                         }
                         json.field("totalLag", lags?.reduce(Int64(0)) { $0.addingSaturated($1) })
                         json.field("standstillCount", counts[group.groupID] ?? 0)
@@ -189,7 +183,7 @@ enum LagEndpoints {
                         json.field("topic", one.place.topic)
                         json.field("partition", one.place.partition)
                         json.field("offset", max(one.progress.offset, one.progress.startOffset))
-                        json.field("lag", one.progress.endOffset.subtractingSaturated(one.progress.offset))
+                        json.field("lag", one.progress.lag)
                         let reason = GroupStandstill.reason(
                             one.progress, one.place, descriptions[one.group])
                         write(reason, one.progress, &json)
@@ -210,8 +204,8 @@ enum LagEndpoints {
         let committed = Dictionary(
             entries.map { ($0.partition, $0) }, uniquingKeysWith: { first, _ in first })
         let partitions = Set(committed.keys).union(group.members.flatMap(\.partitions))
-        let starts = try offsets(partitions, OffsetQuestion.earliest, call)
-        let ends = try offsets(partitions, OffsetQuestion.latest, call)
+        let starts = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.earliest, call)
+        let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
         let patience = call.integer(Self.patience.name)
         var total: Int64 = 0
         var readCount = 0
@@ -233,14 +227,14 @@ enum LagEndpoints {
                             "memberId", group.members.first { $0.partitions.contains(place) }?.id)
                         json.field("offset", committed[place]?.offset)
                         json.field("committedAt", committed[place]?.milliseconds)
-                        json.field("startOffset", starts[place])
-                        json.field("endOffset", ends[place])
+                        json.field("startOffset", starts[place]?.rawValue)
+                        json.field("endOffset", ends[place]?.rawValue)
                         guard let entry = committed[place], var progress = progress(entry, starts, ends)
                         else {
                             for name in ["lag", "lagMs", "standstill"] { json.nullField(name) }
                             return
                         }
-                        let lag = max(progress.endOffset.subtractingSaturated(progress.offset), 0)
+                        let lag = progress.lag
                         total = total.addingSaturated(lag)
                         if lag > 0, readCount < readLimit {
                             readCount += 1
@@ -248,10 +242,10 @@ enum LagEndpoints {
                                 place, at: max(progress.offset, progress.startOffset), call)
                         }
                         json.field("lag", lag)
-                        let age = progress.nextMilliseconds.map {
-                            max(call.timestamp.subtractingSaturated($0), 0)
-                        }
-                        json.field("lagMs", lag == 0 ? 0 : age)
+                        let age = GroupLag.milliseconds(
+                            recordCount: lag, next: progress.nextMilliseconds.map { Timestamp($0) },
+                            now: Timestamp(call.timestamp))
+                        json.field("lagMs", age)
                         guard GroupStandstill.isStill(progress, now: call.timestamp, patience: patience)
                         else { return json.nullField("standstill") }
                         json.object("standstill") {

@@ -1,6 +1,8 @@
 internal import Base
 internal import Broker
+internal import ClusterRules
 internal import KafkaProtocol
+internal import Settings
 internal import TextFormats
 
 /// The state of the cluster on one page, with its problems.
@@ -56,38 +58,78 @@ enum OverviewEndpoints {
     private struct Directory {
         let broker: Int32
         let result: DescribeLogDirsResponse.DescribeLogDirsResult
+        let reserveByteCount: Int64
 
         var isOffline: Bool { result.errorCode != .none }
+
+        var problems: [DirectoryProblem] {
+            DirectoryProblem.all(
+                isOffline: isOffline, freeByteCount: result.usableBytes, totalByteCount: result.totalBytes,
+                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount)
+        }
     }
 
-    private static func directories(_ call: Call) throws(RequestRefusal) -> [Directory] {
+    /// - Returns: the directories of all brokers, and the brokers that have not described theirs.
+    private static func directories(_ call: Call) throws(RequestRefusal) -> ([Directory], missing: [Int32]) {
         let request = DescribeLogDirsRequest(topics: [])
         let response = try call.ask(request, version: 4)
         try RequestRefusal.check(response.errorCode, subject: "the cluster")
-        let own = try call.node().configuration.nodeID
-        let others = try call.askOthers(request, version: 4).answers
-        return (others.map { ($0.broker, $0.response) } + [(own, response)]).sorted { $0.0 < $1.0 }
-            .flatMap { broker, response in
-                response.results.map { Directory(broker: broker, result: $0) }
+        let own = try call.node().configuration
+        let others = try call.askOthers(request, version: 4)
+        var reserves = try reserves(of: others.answers.map(\.broker), call)
+        reserves[own.nodeID] = own.settings[BrokerSettings.diskReserveBytes]
+        let responses = others.answers.map { ($0.broker, $0.response) } + [(own.nodeID, response)]
+        let directories = responses.sorted { $0.0 < $1.0 }.flatMap { broker, response in
+            response.results.map {
+                Directory(broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0)
             }
+        }
+        return (directories, others.missing)
+    }
+
+    /// `dmq.disk.reserve.bytes` of other brokers. All get the same request, and each describes itself.
+    private static func reserves(of brokers: [Int32], _ call: Call) throws(RequestRefusal) -> [Int32: Int64] {
+        if brokers.isEmpty { return [:] }
+        let name = BrokerSettings.diskReserveBytes.descriptor.name
+        let request = DescribeConfigsRequest(
+            resources: brokers.map {
+                .init(
+                    resourceType: SettingEndpoints.brokerType, resourceName: "\($0)",
+                    configurationKeys: [name])
+            })
+        var reserves: [Int32: Int64] = [:]
+        for (broker, response) in try call.askOthers(request, version: 4).answers {
+            let value = response.results.first { $0.resourceName == "\(broker)" }?.configs.first?.value
+            reserves[broker] = value.flatMap { Int64($0) }
+        }
+        return reserves
     }
 
     private static func overview(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let directories = try directories(call)
+        let (directories, missing) = try directories(call)
         let (cluster, quorum) = (try ClusterEndpoints.describe(call), try RaftEndpoints.quorum(call))
         let node = try call.node()
         guard let status = node.status(), let replication = node.replicationStatus() else { throw .stopping }
         var problems = ClusterProblems()
-        problems.look(at: quorum, now: call.timestamp)
-        for broker in cluster.brokers where broker.isFenced { problems.noteOffline(broker: broker.brokerID) }
-        problems.look(at: replication.cluster)
+        let voters = quorum.currentVoters.map {
+            (id: $0.replicaID, lastFetch: Optional($0.lastFetchTimestamp))
+        }
+        let leader = quorum.leaderID < 0 ? nil : quorum.leaderID
+        for problem in QuorumProblem.all(leader: leader, voters: voters, now: call.timestamp) {
+            problems.add(problem)
+        }
+        for broker in cluster.brokers {
+            if broker.isFenced {
+                problems.noteOffline(broker: broker.brokerID)
+            } else if missing.contains(broker.brokerID) {
+                problems.noteSilent(broker: broker.brokerID)
+            }
+        }
+        problems.add(replication.cluster)
         for directory in directories {
-            problems.look(
-                at: directory.result.logDir, ofBroker: directory.broker, isOffline: directory.isOffline,
-                free: directory.result.usableBytes, total: directory.result.totalBytes)
-            problems.noteLost(
-                recordCount: directory.result.lostRecordCount, in: directory.result.logDir,
-                ofBroker: directory.broker)
+            for problem in directory.problems {
+                problems.add(problem, of: directory.result.logDir, broker: directory.broker)
+            }
         }
         let advice = FeatureAdvice.all(
             levels: status.controller?.features ?? [:], brokerCount: cluster.brokers.count)

@@ -57,7 +57,7 @@ enum SettingEndpoints {
     ]
 
     private static let topicType: Int8 = 2
-    private static let brokerType: Int8 = 4
+    static let brokerType: Int8 = 4
 
     /// How DescribeConfigs numbers where values come from.
     private static let sources: [(number: Int8, name: String)] = [

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterRules
 internal import LogStorage
 internal import RecordFormat
 
@@ -42,8 +43,10 @@ public struct ConsumerLags: Sendable {
                 continue
             }
             let place = Place(group: position.group, topic: position.partition.topic)
+            let age = GroupLag.milliseconds(
+                recordCount: unread.count, next: unread.first?.timestamp, now: now)
             found[place, default: ConsumerLag(group: place.group, topic: place.topic)].merge(
-                unread.count, unread.milliseconds(now: now))
+                unread.count, age ?? 0)
         }
         lags = Array(found.values)
         // Always the same ones, so that no line ends while its group goes on.
@@ -66,12 +69,4 @@ struct GroupPosition: Sendable {
     let committed: Offset
     /// Nil if the leader has not said.
     var unread: UnreadRecords?
-}
-
-extension UnreadRecords {
-    /// The age of the first record.
-    fileprivate func milliseconds(now: Timestamp) -> Int64 {
-        guard let first, first.timestamp != .none else { return 0 }
-        return max(now.rawValue.subtractingSaturated(first.timestamp.rawValue), 0)
-    }
 }

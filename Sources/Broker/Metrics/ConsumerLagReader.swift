@@ -1,3 +1,4 @@
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -144,7 +145,7 @@ private final class LagQuestion: @unchecked Sendable {
                 positions[number].unread = records[place]
             } else {
                 // Another release of dmq: only the end of the log is known.
-                let count = max(found.offset - positions[number].committed, 0)
+                let count = GroupLag.recordCount(committed: positions[number].committed, end: found.offset)
                 positions[number].unread = UnreadRecords(count: count, first: nil)
             }
         }

@@ -1,35 +1,10 @@
 internal import Base
 internal import ClusterMetadata
+public import ClusterRules
 internal import LogStorage
 internal import RecordFormat
 internal import Replication
 internal import Settings
-
-/// Counts partitions by the state of their replicas, with the meanings that Kafka's metrics have.
-public struct PartitionCounts: Sendable, Equatable {
-    public private(set) var total = 0
-    /// Not all replicas are in sync. Those that a reassignment is adding do not count.
-    public private(set) var underReplicated = 0
-    /// Fewer replicas are in sync than `min.insync.replicas` asks for: `acks=all` is refused.
-    public private(set) var underMinimum = 0
-    /// As many are in sync as `min.insync.replicas` asks for: one failure more, and `acks=all` is refused.
-    public private(set) var atMinimum = 0
-    /// Without a leader.
-    public private(set) var offline = 0
-    /// Replicas are being added or removed.
-    public private(set) var reassigning = 0
-
-    mutating func count(_ partition: PartitionImage, configuredMinimum: Int) {
-        total += 1
-        let inSyncCount = partition.inSyncReplicas.count
-        let minimum = partition.minimumInSyncReplicas(configuredMinimum)
-        if partition.leader < 0 { offline += 1 }
-        if inSyncCount < partition.replicas.count - partition.addingReplicas.count { underReplicated += 1 }
-        if inSyncCount < minimum { underMinimum += 1 }
-        if inSyncCount == minimum { atMinimum += 1 }
-        if !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty { reassigning += 1 }
-    }
-}
 
 /// A follower of a partition that this node leads.
 public struct FollowerLag: Sendable, Equatable {
@@ -98,9 +73,14 @@ extension LaneCore {
         for topic in topics {
             let minimum = topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
             for partition in topic.partitions {
-                status.cluster.count(partition, configuredMinimum: minimum)
+                let health = PartitionHealth(
+                    hasLeader: partition.leader >= 0, replicaCount: partition.replicas.count,
+                    addingCount: partition.addingReplicas.count, inSyncCount: partition.inSyncReplicas.count,
+                    neededCount: partition.minimumInSyncReplicas(minimum))
+                let isReassigning = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
+                status.cluster.add(health, isReassigning: isReassigning)
                 guard partition.leader == nodeID else { continue }
-                status.led.count(partition, configuredMinimum: minimum)
+                status.led.add(health, isReassigning: isReassigning)
                 if partition.replicas.count > 1 { status.hasFollowers = true }
             }
         }

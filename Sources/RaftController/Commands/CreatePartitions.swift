@@ -1,4 +1,5 @@
 public import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 
 /// Adds partitions to topics, each on its own.
@@ -106,7 +107,7 @@ public struct CreatePartitions: MutatingCommand {
             replicas = try NewPartition.checked(numbered, from: present, factor: factor, image)
         } else {
             try NewPartition.checkFactor(Int16(clamping: factor), placer, image, context.policy)
-            placer.beginTopic(topic.partitions)
+            placer.beginTopic(topic.partitions.map(\.replicas))
             replicas = (0..<added).map { _ in placer.place(factor) }
         }
         return replicas.enumerated().map { index, list in

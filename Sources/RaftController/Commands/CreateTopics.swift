@@ -1,5 +1,6 @@
 internal import Base
 public import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 public import RecordFormat
 

@@ -1,5 +1,6 @@
 public import Base
 public import ClusterMetadata
+internal import ClusterRules
 internal import RecordFormat
 
 /// Finds the reassignments that give topics the replicas that they are to have: a topic that was made while
@@ -21,7 +22,7 @@ public enum ReplicaGrowth {
         var targets: [AlterPartitionReassignments.Target] = []
         for topic in image.topics.sortedByName {
             guard let factor = wanted(topic) else { continue }
-            placer.beginTopic(topic.partitions)
+            placer.beginTopic(topic.partitions.map(\.replicas))
             for (number, partition) in topic.partitions.enumerated() {
                 if targets.count == maximumCount { return targets }
                 if !partition.removingReplicas.isEmpty || partition.replicas.count >= factor { continue }

@@ -4,6 +4,14 @@ import LogStorage
 
 /// `dmq-bench broker`: dmq's server and a server in C, as children of this program, under the same load.
 enum BrokerCommand {
+    enum Action: String, CommandAction {
+        case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
+            ceiling
+        case replicationCost = "replication-cost"
+        case replicationLatency = "replication-latency"
+        case replicationPartitions = "replication-partitions"
+    }
+
     static let name = "broker"
 
     static let description = CommandDescription(
@@ -48,15 +56,16 @@ enum BrokerCommand {
     static func run(_ command: ParsedCommand) throws -> Int32 {
         let options = BrokerOptions(command)
         if let fault = options.fault { throw BenchmarkError.wrongOptions(fault) }
-        if command.path.last == "ceiling" {
+        let action = Action(command)
+        switch action {
+        case .ceiling:
             guard dmq_ceiling_serve(options.suite.directory, options.durability == .synced ? 1 : 0) == 0
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
+        case .requests: try RequestCostCommand(options).run()
+        case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
+            .replicationCost, .replicationLatency, .replicationPartitions, .all:
+            try BrokerSuite(options).run(action)
         }
-        if command.path.last == "requests" {
-            try RequestCostCommand(options).run()
-            return 0
-        }
-        try BrokerSuite(options).run(command.path.last ?? "all")
         return 0
     }
 

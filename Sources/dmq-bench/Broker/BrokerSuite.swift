@@ -7,25 +7,26 @@ struct BrokerSuite {
 
     init(_ options: BrokerOptions) { self.options = options }
 
-    /// - Parameter name: of the subcommand.
-    func run(_ name: String) throws { try Suite.run(benchmarks(name), options.suite) }
+    func run(_ action: BrokerCommand.Action) throws { try Suite.run(benchmarks(action), options.suite) }
 
-    func benchmarks(_ name: String) -> [Suite.Maker] {
+    func benchmarks(_ action: BrokerCommand.Action) -> [Suite.Maker] {
         let options = options
-        switch name {
-        case "produce": return [{ ProduceBenchmark(options, $0) }]
-        case "client": return [{ ClientBenchmark(options, $0) }]
-        case "consume": return [{ ConsumeBenchmark(options, $0) }]
-        case "latency": return [{ RateBenchmark(options, $0) }]
-        case "crowd": return [{ CrowdBenchmark(options, $0) }]
-        case "start": return [{ StartBenchmark(options, $0) }]
-        case "restart": return [{ RestartBenchmark(options, $0) }]
-        case "groups": return groups(targets: false)
-        case "replication": return replication(options)
-        case "replication-cost": return replicationCost(options)
-        case "replication-latency": return [{ ReplicatedRateBenchmark(options, $0) }]
-        case "replication-partitions": return [{ ReplicatedPartitionsBenchmark(options, $0) }]
-        default: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
+        switch action {
+        case .produce: return [{ ProduceBenchmark(options, $0) }]
+        case .client: return [{ ClientBenchmark(options, $0) }]
+        case .consume: return [{ ConsumeBenchmark(options, $0) }]
+        case .latency: return [{ RateBenchmark(options, $0) }]
+        case .crowd: return [{ CrowdBenchmark(options, $0) }]
+        case .start: return [{ StartBenchmark(options, $0) }]
+        case .restart: return [{ RestartBenchmark(options, $0) }]
+        case .groups: return groups(targets: false)
+        case .replication: return replication(options)
+        case .replicationCost: return replicationCost(options)
+        case .replicationLatency: return [{ ReplicatedRateBenchmark(options, $0) }]
+        case .replicationPartitions: return [{ ReplicatedPartitionsBenchmark(options, $0) }]
+        case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
+        // These compare nothing, and their command runs them itself.
+        case .requests, .ceiling: return []
         }
     }
 

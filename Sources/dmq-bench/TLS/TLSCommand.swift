@@ -7,7 +7,6 @@ internal import TextFormats
 
 /// `dmq-bench tls`: what encryption costs a broker.
 struct TLSCommand {
-    static let name = "tls"
     static let description = CommandDescription(
         name: "dmq-bench tls",
         summary: "Measures dmq server with TLS beside plain text, and counts handshakes.",

@@ -10,7 +10,6 @@ internal import TextFormats
 struct ClientCommand {
     private enum Loop: String, CaseIterable { case produce, records, batches, group }
 
-    static let name = "client"
     static let description = CommandDescription(
         name: "dmq-bench client",
         summary: "Measures records per second and allocations of the Swift client, and prints JSON.",

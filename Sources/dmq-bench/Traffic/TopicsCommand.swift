@@ -6,7 +6,6 @@ internal import TextFormats
 
 /// `dmq-bench topics`: measures who decides about a cluster's metadata, from outside.
 struct TopicsCommand {
-    static let name = "topics"
     static let description = CommandDescription(
         name: "dmq-bench topics",
         summary: "Makes topics and changes settings: how long the controller takes to commit them.",

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import Security
@@ -6,20 +7,24 @@ internal import TextFormats
 
 /// `dmq acl`: shows, changes and explains what clients may do.
 enum AclCommand {
-    static let command = Subcommand(description: description) { command in
-        let host = try host(command)
+    private enum Action: String, CommandAction {
+        case list, add, remove, check
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        let host = action == .list ? nil : try host(command)
         let run: @Sendable (Admin, Output) async throws -> Int32
-        switch command.path.last {
-        case "add":
+        switch action {
+        case .add:
             let entry = try entry(command, host)
             run = { admin, output in try await add(entry, command, admin, output) }
-        case "remove":
+        case .remove:
             let query = try query(command, host)
             run = { admin, output in try await remove(query, command, admin, output) }
-        case "check":
+        case .check:
             let check = try AclCheck(command)
             run = { admin, output in try await check.run(admin, output) }
-        default:
+        case .list:
             let query = try filter(command)
             run = { admin, output in
                 try write(try await admin.describeAccess(query), command, output)
@@ -77,7 +82,6 @@ enum AclCommand {
     // MARK: The command line
 
     static func host(_ command: ParsedCommand) throws(CommandLineError) -> HostPattern? {
-        if command.path.last == "list" { return nil }
         guard let text = command.textIfGiven("host") else { return nil }
         let host = HostPattern(text)
         if host.isValid { return host }

@@ -1,12 +1,26 @@
+internal import ClusterBackup
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq backup`: copies topics, settings, permissions and group offsets of a running cluster into a folder.
 enum BackupCommand {
     static let command = Subcommand(description: description) { command in
-        try await ClientOptions.withClient(command) { client in
-            try await BackupRun(command, client).run() ? 0 : 1
+        try await ClientOptions.withOutput(command) { client, output in
+            let path = command.arguments[0]
+            let line = ProgressLine()
+            defer { line.erase() }
+            let backup = try await BackupRun(to: path, topics: command.texts("topic"), client, line.observer)
+            let stop = try StopRequest {}
+            defer { stop.end() }
+            let summary = try await backup.run { stop.isRequested }
+            try output.line(
+                "\(path): \(ByteCountText.format(summary.byteCount)) copied; "
+                    + "\(counted(summary.topicCount, "topic")) with \(counted(summary.recordCount, "record"))"
+            )
+            return summary.isClean
         }
     }
 

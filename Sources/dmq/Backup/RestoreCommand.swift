@@ -1,14 +1,49 @@
+internal import ClusterBackup
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import SystemIO
+internal import TextFormats
 
 /// `dmq restore`: writes a backup to a running cluster.
 enum RestoreCommand {
     static let command = Subcommand(description: description) { command in
-        if command.flag("check") { return try BackupCheck.run(command) }
-        return try await ClientOptions.withClient(command) { client in
-            try await RestoreRun(command, client).run() ? 0 : 1
+        command.flag("check") ? try check(command) : try await restore(command)
+    }
+
+    private static func restore(_ command: ParsedCommand) async throws -> Int32 {
+        var options = RestoreRun.Options()
+        options.topics = command.texts("topic")
+        options.allowsIncomplete = command.flag("incomplete")
+        options.includesDeletedRecords = command.flag("all-records")
+        return try await ClientOptions.withOutput(command) { client, output in
+            let line = ProgressLine()
+            defer { line.erase() }
+            let summary = try await RestoreRun(from: command.arguments[0], options, client, line.observer)
+                .run()
+            try output.line(
+                "\(ByteCountText.format(summary.byteCount)) written; "
+                    + "\(counted(summary.topicCount, "topic")) restored with "
+                    + counted(summary.recordCount, "record"))
+            return summary.isClean
         }
+    }
+
+    /// - Returns: the exit status, 1 if something is damaged.
+    private static func check(_ command: ParsedCommand) throws -> Int32 {
+        let line = ProgressLine()
+        let check = try BackupCheck(command.arguments[0], topics: command.texts("topic"), line.observer)
+        line.erase()
+        let faultCount = check.damagedPartitionCount
+        let time = check.completed.flatMap { CalendarTime.text(ofMilliseconds: $0) }
+        let output = Output()
+        try output.line(
+            "\(counted(check.topicCount, "topic")), \(counted(check.recordCount, "record")), "
+                + "\(ByteCountText.format(check.byteCount)): "
+                + (faultCount == 0 ? "no damage" : "\(counted(faultCount, "partition")) damaged")
+                + (time.map { "; backup of \($0)" } ?? "; the last run of dmq backup did not end"))
+        try output.flush()
+        return faultCount == 0 ? 0 : 1
     }
 
     private static let description = CommandDescription(

@@ -1,3 +1,4 @@
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -5,18 +6,32 @@ import SystemIO
 
 /// `dmq broker`: shows brokers, and prepares them for maintenance.
 enum BrokerCommand {
-    static let command = Subcommand(description: description) { command in
-        try await ClientOptions.withClient(command) { client in
-            let output = Output()
-            let isClean = try await run(command, Admin(client), output)
-            try output.flush()
-            return isClean ? 0 : 1
-        }
+    private enum Action: String, CommandAction {
+        case list, cordon, uncordon, drain, unregister
+        case moveLogs = "move-logs"
     }
 
-    /// The log directories that accept no new replicas (KIP-1066).
-    private static let cordonSetting = "cordoned.log.dirs"
-    private static let allDirectories = "*"
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            let admin = Admin(client)
+            let ids = try command.arguments.map { try nodeID($0) }
+            switch action {
+            case .list: return try await list(command, admin, output)
+            case .cordon:
+                return try await forEach(ids, command, output, "cordoned") { try await Cordon.add($0, admin) }
+            case .uncordon:
+                return try await forEach(ids, command, output, "uncordoned") {
+                    try await Cordon.remove($0, admin)
+                }
+            case .drain: return try await DrainRun(command, admin, output, broker: ids[0]).run()
+            case .moveLogs: return try await ReplicaMove(command, admin, output, broker: ids[0]).run()
+            case .unregister:
+                return try await forEach(ids, command, output, "unregistered") {
+                    try await admin.unregisterBroker($0)
+                }
+            }
+        }
+    }
 
     private static let ids = CommandArguments("ID", count: 1...1000, "node IDs of brokers")
 
@@ -48,37 +63,6 @@ enum BrokerCommand {
                 name: "unregister", summary: "Removes offline brokers from the cluster for good.",
                 arguments: ids),
         ])
-
-    private static func run(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool {
-        if command.path.last == "list" { return try await list(command, admin, output) }
-        let ids = try command.arguments.map { try nodeID($0) }
-        switch command.path.last {
-        case "drain": return try await DrainRun(command, admin, output, broker: ids[0]).run()
-        case "move-logs": return try await ReplicaMove(command, admin, output, broker: ids[0]).run()
-        case "unregister":
-            return try await forEach(ids, command, output, "unregistered") {
-                try await admin.unregisterBroker($0)
-            }
-        case "cordon":
-            return try await forEach(ids, command, output, "cordoned") { try await cordon($0, admin) }
-        default:
-            return try await forEach(ids, command, output, "uncordoned") { try await uncordon($0, admin) }
-        }
-    }
-
-    static func cordon(_ id: Int32, _ admin: Admin) async throws {
-        try await admin.alterSettings(of: .broker(id), [(cordonSetting, .set(allDirectories))])
-    }
-
-    static func uncordon(_ id: Int32, _ admin: Admin) async throws {
-        try await admin.alterSettings(of: .broker(id), [(cordonSetting, .delete)])
-    }
-
-    /// The brokers that accept no new replicas. Brokers that do not respond are missing.
-    static func cordoned(_ ids: [Int32], _ admin: Admin) async -> Set<Int32> {
-        let values = await admin.values(of: cordonSetting, atBrokers: ids)
-        return Set(values.filter { $0.value == allDirectories }.keys)
-    }
 
     static func nodeID(_ text: String) throws(CommandLineError) -> Int32 {
         guard let id = Int32(text), id >= 0 else {
@@ -124,7 +108,7 @@ enum BrokerCommand {
     {
         let cluster = try await admin.describeCluster(includesFenced: true)
         let topics = try await admin.describeTopics().values.compactMap { try? $0.get() }
-        let cordoned = await cordoned(cluster.brokers.filter { !$0.isFenced }.map(\.id), admin)
+        let cordoned = await Cordon.brokers(among: cluster.brokers, admin)
         var rows: [Row] = []
         for broker in cluster.brokers {
             var state = [broker.isFenced ? "offline" : "online"]

@@ -1,5 +1,5 @@
 import Base
-import Broker
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -7,13 +7,25 @@ import SystemIO
 
 /// `dmq cluster`: shows the cluster and its health, and changes the voters of its metadata quorum.
 enum ClusterCommand {
-    static let command = Subcommand(description: description) { command in
-        if command.path.last == FormatCommand.name { return try await FormatCommand.run(command) }
-        return try await ClientOptions.withClient(command) { client in
-            let output = Output()
-            let isClean = try await run(command, client, output)
-            try output.flush()
-            return isClean ? 0 : 1
+    private enum Action: String, CommandAction {
+        case info, format, export, health, quorum, features
+        case addController = "add-controller"
+        case removeController = "remove-controller"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        switch action {
+        case .info: try await withAdmin(command, info)
+        case .format: try await FormatCommand.run(command)
+        case .export:
+            try await ClientOptions.withOutput(command) { client, _ in
+                try await ExportRun(command, client).run()
+            }
+        case .health: try await ClientOptions.withOutput(command) { try await health(command, $0, $1) }
+        case .quorum: try await withAdmin(command, showQuorum)
+        case .addController: try await withAdmin(command, addController)
+        case .removeController: try await withAdmin(command, removeController)
+        case .features: try await withAdmin(command, features)
         }
     }
 
@@ -71,25 +83,20 @@ enum ClusterCommand {
                 ]),
         ])
 
-    private static func run(_ command: ParsedCommand, _ client: Client, _ output: Output) async throws -> Bool
-    {
-        let admin = Admin(client, command)
-        let isJSON = command.flag("json")
-        switch command.path.last {
-        case "health": return try await health(command, client, output)
-        case "export": return try await ExportRun(command, client).run()
-        case "quorum":
-            try QuorumReport.write(
-                try await admin.describeQuorum(), asJSON: isJSON, now: SystemClock().wallClockMilliseconds(),
-                output)
-        case "add-controller": try await addController(command, admin, output)
-        case "remove-controller": try await removeController(command, admin, output)
-        case "features": try await features(command, admin, output)
-        default:
-            let cluster = try await admin.describeCluster()
-            if isJSON { try json(cluster, output) } else { try text(cluster, output) }
+    /// Runs a subcommand that fails only by throwing.
+    private static func withAdmin(
+        _ command: ParsedCommand, _ body: (ParsedCommand, Admin, Output) async throws -> Void
+    ) async throws -> Int32 {
+        try await ClientOptions.withOutput(command) { client, output in
+            try await body(command, Admin(client, command), output)
+            return true
         }
-        return true
+    }
+
+    private static func showQuorum(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        try QuorumReport.write(
+            try await admin.describeQuorum(), asJSON: command.flag("json"),
+            now: SystemClock().wallClockMilliseconds(), output)
     }
 
     // MARK: health
@@ -114,7 +121,7 @@ enum ClusterCommand {
                 json.array("advice") { json in
                     for advice in health.advice {
                         json.object { json in
-                            json.field("text", advice.risk)
+                            json.field("text", advice.text)
                             json.field("command", advice.command)
                         }
                     }
@@ -134,7 +141,8 @@ enum ClusterCommand {
                 try output.line((problem.isSevere ? "broken: " : "at risk: ") + problem.text)
             }
             for advice in health.advice {
-                try output.line("advice: \(advice.risk); run \(advice.command) (\(FeatureAdvice.caveat))")
+                let caveat = advice.caveat.map { " (\($0))" } ?? ""
+                try output.line("advice: \(advice.text); run \(advice.command)\(caveat)")
             }
             for move in health.moves {
                 try output.line("moving: \(move.partition) \(move.state.progress ?? "")")
@@ -177,7 +185,7 @@ enum ClusterCommand {
     private static func quorum(
         with id: Int32, _ command: ParsedCommand, _ admin: Admin
     ) async throws -> QuorumDescription {
-        try await repeated(command) { () async throws -> (QuorumDescription, Bool) in
+        try await repeated(for: command.duration("timeout")) { () async throws -> (QuorumDescription, Bool) in
             let quorum = try await admin.describeQuorum()
             return (quorum, (quorum.voters + quorum.observers).contains { $0.id == id })
         }
@@ -188,26 +196,30 @@ enum ClusterCommand {
     private static func brokerEndpoint(
         of id: Int32, _ command: ParsedCommand, _ admin: Admin
     ) async throws -> NodeAddress? {
-        try await repeated(command) { () async throws -> (NodeAddress?, Bool) in
+        try await repeated(for: command.duration("timeout")) { () async throws -> (NodeAddress?, Bool) in
             let brokers = try await admin.describeCluster(includesFenced: true).brokers
             let endpoint = brokers.first { $0.id == id }?.endpoint
             return (endpoint, endpoint != nil)
         }
     }
 
-    /// Asks five times a second until the answer is final, or `--timeout` has passed.
-    private static func repeated<Answer>(
-        _ command: ParsedCommand, _ ask: () async throws -> (answer: Answer, isFinal: Bool)
+    /// Asks five times a second until the answer is final, or the time is over.
+    /// - Throws: any error of the first call, and later errors that a retry cannot cure.
+    static func repeated<Answer>(
+        for limit: Duration, pause: () -> Void = { Pause().wait(nanoseconds: 200_000_000) },
+        _ ask: () async throws -> (answer: Answer, isFinal: Bool)
     ) async throws -> Answer {
-        let limit = command.duration("timeout")
         var waited = Duration.zero
         var last = try await ask()
         while !last.isFinal && waited < limit {
-            Pause().wait(nanoseconds: 200_000_000)
+            pause()
             waited += .milliseconds(200)
-            // The calls share the time-out, so the last one may have no time left.
-            guard let next = try? await ask() else { break }
-            last = next
+            do {
+                last = try await ask()
+            } catch let error as ClientError where error.recovery == .retry {
+                // The client has retried until the time-out that all calls share, so the last answer stands.
+                break
+            }
         }
         return last.answer
     }
@@ -267,6 +279,11 @@ enum ClusterCommand {
     }
 
     // MARK: info
+
+    private static func info(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        let cluster = try await admin.describeCluster()
+        if command.flag("json") { try json(cluster, output) } else { try text(cluster, output) }
+    }
 
     private static func json(_ cluster: ClusterDescription, _ output: Output) throws {
         try output.json { json in

@@ -1,5 +1,7 @@
 import Base
 import Broker
+internal import ClusterRules
+internal import ClusterTools
 import DMQClient
 import RecordFormat
 import SystemIO
@@ -45,20 +47,27 @@ struct ClusterHealth {
     private(set) var problems: [Problem] = []
     private(set) var moves: [Move] = []
     private(set) var summary = ""
-    /// No problems: a cluster may keep its feature levels on purpose.
-    let advice: [FeatureAdvice]
 
-    /// A voter that has not fetched for this time counts as missing.
-    static let silenceMilliseconds: Int64 = 5_000
-    /// A full disk needs this free space in addition to the reserve before it accepts records again.
-    static let reopenByteCount: Int64 = 1 << 20
+    /// A risk that is no problem and leaves the exit status as it is: a cluster may keep its feature levels
+    /// on purpose, and a nearly full disk works.
+    struct Advice {
+        let text: String
+        let command: String
+        /// What to know before running the command.
+        var caveat: String?
+    }
+
+    private(set) var advice: [Advice]
 
     init(_ report: Report) {
-        advice = FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count)
-        if let quorum = report.quorum {
-            look(at: quorum, report.quorumTime)
-        } else {
-            add(true, "the metadata quorum has no leader")
+        advice = FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
+            Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
+        }
+        let voters = (report.quorum?.voters ?? []).map { (id: $0.id, lastFetch: $0.lastFetchTimestamp) }
+        for problem in QuorumProblem.all(
+            leader: report.quorum?.leaderID, voters: voters, now: report.quorumTime)
+        {
+            add(problem.isSevere, Self.text(problem))
         }
         for broker in report.cluster.brokers where broker.isFenced {
             add(false, "broker \(broker.id) is offline")
@@ -66,53 +75,52 @@ struct ClusterHealth {
         for (broker, error) in report.silentBrokers.sorted(by: { $0.key < $1.key }) {
             add(false, "broker \(broker) does not respond: \(error.fact)")
         }
-        look(at: report.directories, report.reserves)
+        for directory in report.directories {
+            look(at: directory, reserve: report.reserves[directory.broker] ?? 0)
+        }
         for topic in report.topics.sorted(by: { $0.name < $1.name }) { look(at: topic, report) }
         let partitionCount = report.topics.reduce(0) { $0 + $1.partitions.count }
         summary =
-            "\(TopicCommand.count(report.cluster.brokers.count, "broker")), "
-            + "\(TopicCommand.count(report.quorum?.voters.count ?? 0, "voter")), "
-            + "\(TopicCommand.count(report.topics.count, "topic")) with "
-            + TopicCommand.count(partitionCount, "partition")
+            "\(counted(report.cluster.brokers.count, "broker")), "
+            + "\(counted(report.quorum?.voters.count ?? 0, "voter")), "
+            + "\(counted(report.topics.count, "topic")) with "
+            + counted(partitionCount, "partition")
     }
 
     private mutating func add(_ isSevere: Bool, _ text: String) {
         problems.append(Problem(isSevere: isSevere, text: text))
     }
 
-    private mutating func look(at quorum: QuorumDescription, _ now: Int64) {
-        let silent = quorum.voters.filter { voter in
-            voter.id != quorum.leaderID
-                && (voter.lastFetchTimestamp.map { now - $0 > Self.silenceMilliseconds } ?? true)
-        }
-        for voter in silent { add(false, "voter \(voter.id) does not follow the metadata") }
-        let (followingCount, majority) = (quorum.voters.count - silent.count, quorum.voters.count / 2 + 1)
-        if followingCount < majority {
-            add(true, "the metadata quorum has no majority: nothing about the cluster can change")
-        } else if !silent.isEmpty, followingCount == majority {
-            add(false, "after the loss of another voter the metadata quorum has no majority")
+    private static func text(_ problem: QuorumProblem) -> String {
+        switch problem {
+        case .noLeader: "the metadata quorum has no leader"
+        case .silentVoter(let id): "voter \(id) does not follow the metadata"
+        case .noMajority: "the metadata quorum has no majority: nothing about the cluster can change"
+        case .bareMajority: "after the loss of another voter the metadata quorum has no majority"
         }
     }
 
-    private mutating func look(at directories: [LogDirectoryDescription], _ reserves: [Int32: Int64]) {
-        for directory in directories {
-            let name = "log directory \(directory.path) of broker \(directory.broker)"
-            if directory.lostRecordCount > 0 {
-                let records = TopicCommand.count(Int(directory.lostRecordCount), "record")
+    private mutating func look(at directory: LogDirectoryDescription, reserve: Int64) {
+        let name = "log directory \(directory.path) of broker \(directory.broker)"
+        let problems = DirectoryProblem.all(
+            isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
+            totalByteCount: directory.totalByteCount, reserveByteCount: reserve,
+            lostRecordCount: directory.lostRecordCount)
+        for problem in problems {
+            switch problem {
+            case .lostRecords(let count):
                 add(
-                    true,
-                    "\(name) has lost \(records), committed or possibly committed, that a new leader lacked; "
-                        + "the broker's log names the partitions")
-            }
-            if let fault = directory.fault {
-                add(true, "\(name) is offline: \(fault)")
-            } else if let free = directory.usableByteCount {
-                let reserve = reserves[directory.broker] ?? 0
-                if free >= reserve + Self.reopenByteCount { continue }
+                    problem.isSevere,
+                    "\(name) has lost \(counted(count, "record")), committed or possibly committed, that a new "
+                        + "leader lacked; the broker's log names the partitions")
+            case .offline:
+                add(problem.isSevere, "\(name) is offline: \(directory.fault.map { "\($0)" } ?? "")")
+            case .full(let free):
                 add(
-                    true,
+                    problem.isSevere,
                     "\(name) is full and accepts no records: \(ByteCountText.format(free)) free"
                         + (reserve > 0 ? ", \(ByteCountText.format(reserve)) reserved" : ""))
+            case .nearlyFull: advice.append(Advice(text: "\(name) is nearly full", command: "dmq log-dirs"))
             }
         }
     }
@@ -123,14 +131,18 @@ struct ClusterHealth {
             let state = ReplicaState(
                 partition: partition, move: report.moves[name], replication: report.replication[name])
             if state.move != nil { moves.append(Move(partition: name, state: state)) }
-            let missing = partition.replicas.filter {
-                !partition.inSyncReplicas.contains($0) && !(state.move?.adding.contains($0) ?? false)
-            }
-            if partition.leader == nil {
-                add(true, "\(name) has no leader; its replicas are on \(Self.list(partition.replicas))")
-            } else if !missing.isEmpty {
+            guard let problem = state.health.problem else { continue }
+            switch problem {
+            case .offline:
                 add(
-                    state.isUnderMinimum,
+                    problem.isSevere,
+                    "\(name) has no leader; its replicas are on \(Self.list(partition.replicas))")
+            case .underMinimum, .underReplicated:
+                let missing = partition.replicas.filter {
+                    !partition.inSyncReplicas.contains($0) && !(state.move?.adding.contains($0) ?? false)
+                }
+                add(
+                    problem.isSevere,
                     "\(name) is not in sync on \(Self.list(missing))" + Self.consequence(state)
                         + Self.lag(of: missing, state))
             }
@@ -138,13 +150,13 @@ struct ClusterHealth {
     }
 
     private static func consequence(_ state: ReplicaState) -> String {
-        if state.isUnderMinimum { return ", which min.insync.replicas asks for: acks=all is refused" }
-        return state.isAtMinimum ? "; after another failure acks=all is refused" : ""
+        if state.health.isUnderMinimum { return ", which min.insync.replicas asks for: acks=all is refused" }
+        return state.health.isAtMinimum ? "; after another failure acks=all is refused" : ""
     }
 
     private static func lag(of missing: [Int32], _ state: ReplicaState) -> String {
         guard let count = state.missingRecordCount(on: missing), count > 0 else { return "" }
-        return " (\(TopicCommand.count(count, "record")) behind)"
+        return " (\(counted(count, "record")) behind)"
     }
 
     private static func list(_ ids: [Int32]) -> String {

@@ -1,8 +1,8 @@
-import Base
+internal import ClusterRules
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
-import SystemIO
 
 /// `dmq broker drain`: cordons a broker and moves its replicas to other brokers.
 struct DrainRun {
@@ -11,9 +11,6 @@ struct DrainRun {
     private let output: Output
     private let broker: Int32
 
-    /// Partitions in one request.
-    private static let batchCount = 1000
-    private static let pauseSeconds = 1
     /// Partitions named in a message.
     private static let namedCount = 10
 
@@ -26,32 +23,18 @@ struct DrainRun {
 
     /// - Returns: whether the broker has no replicas left, or all of them are being moved.
     func run() async throws -> Bool {
-        let cluster = try await admin.describeCluster(includesFenced: true)
-        guard cluster.brokers.contains(where: { $0.id == broker }) else {
-            throw CommandFailure("there is no broker \(broker); dmq broker list shows the brokers")
-        }
-        let online = cluster.brokers.filter { !$0.isFenced }
-        let cordoned = await BrokerCommand.cordoned(online.map(\.id), admin)
-        let others = online.filter { $0.id != broker && !cordoned.contains($0.id) }
-        // Before the topics: a move that ends in between then changes nothing.
-        let moves = try await admin.listReassignments()
-        let topics = try await admin.describeTopics().values.map { try $0.get() }
-        let plan = DrainPlan(emptying: broker, topics, others: others, moves)
+        let drain = try await BrokerDrain(emptying: broker, admin)
+        let plan = drain.plan
         complain("there is no other broker for", plan.stuck)
         complain("without a leader nothing can be copied of", plan.leaderless)
         let leftCount = plan.stuck.count + plan.leaderless.count
-        let targets = plan.targets.sorted {
-            ($0.key.topic, $0.key.partition) < ($1.key.topic, $1.key.partition)
-        }
         let isDryRun = command.flag("dry-run")
-        for (partition, replicas) in targets where isDryRun || command.flag("json") {
-            try tell(partition, replicas)
+        for partition in plan.targets.keys.inOrder() where isDryRun || command.flag("json") {
+            try tell(partition, plan.targets[partition] ?? [])
         }
         if isDryRun { return leftCount == 0 }
-        if targets.isEmpty && plan.leaving.isEmpty && leftCount > 0 { return false }
-        return try await drain(
-            targets, leaving: plan.leaving.count, left: leftCount, wasCordoned: cordoned.contains(broker))
-            && leftCount == 0
+        if plan.targets.isEmpty && plan.leaving.isEmpty && leftCount > 0 { return false }
+        return try await carryOut(drain, leftCount: leftCount) && leftCount == 0
     }
 
     private func complain(_ reason: String, _ partitions: [TopicPartition]) {
@@ -61,31 +44,31 @@ struct DrainRun {
         Program.complain("\(reason) \(names)" + (more > 0 ? ", and \(more) more" : ""))
     }
 
-    /// - Parameters:
-    ///   - leavingCount: the number of partitions that were already being moved away from the broker.
-    ///   - leftCount: the number of partitions that stay on the broker.
-    private func drain(
-        _ targets: [(key: TopicPartition, value: [Int32])], leaving leavingCount: Int, left leftCount: Int,
-        wasCordoned: Bool
-    ) async throws -> Bool {
-        try await BrokerCommand.cordon(broker, admin)
-        let movedCount = try await begin(targets)
-        if movedCount == 0, !targets.isEmpty, !wasCordoned {
-            try await BrokerCommand.uncordon(broker, admin)
+    /// - Parameter leftCount: the number of partitions that stay on the broker.
+    private func carryOut(_ drain: BrokerDrain, leftCount: Int) async throws -> Bool {
+        let start = try await drain.begin()
+        for error in start.refusals { Program.complain("\(error)") }
+        if start.isUndone {
             Program.complain("nothing was moved; broker \(broker) takes new replicas as before")
             return false
         }
-        if !command.flag("no-wait") { try await wait() }
-        if movedCount < targets.count {
+        let lateCount =
+            command.flag("no-wait") ? 0 : try await drain.wait(atMost: command.duration("timeout"))
+        if lateCount > 0 {
+            throw CommandFailure(
+                "\(counted(lateCount, "partition")) still leave broker \(broker), also without this command; "
+                    + "run it again to wait, with a longer --timeout")
+        }
+        if !start.refusals.isEmpty {
             Program.complain("broker \(broker) stays cordoned; dmq broker uncordon \(broker) undoes that")
             return false
         }
-        let movingCount = targets.count + leavingCount
+        let movingCount = drain.plan.targets.count + drain.plan.leaving.count
         if !command.flag("json") {
             try output.line(
                 "broker \(broker) is cordoned"
                     + (command.flag("no-wait") && movingCount > 0
-                        ? ", \(TopicCommand.count(movingCount, "partition")) on the way"
+                        ? ", \(counted(movingCount, "partition")) on the way"
                         : leftCount == 0 ? " and has no replicas" : ""))
         }
         return true
@@ -100,43 +83,6 @@ struct DrainRun {
             }
         } else {
             try output.line("\(partition) to \(replicas.map { "\($0)" }.joined(separator: ","))")
-        }
-    }
-
-    /// - Returns: the number of partitions whose move has begun.
-    private func begin(_ targets: [(key: TopicPartition, value: [Int32])]) async throws -> Int {
-        var count = 0
-        var start = 0
-        while start < targets.count {
-            let part = targets[start..<min(start + Self.batchCount, targets.count)]
-            start += part.count
-            let results = try await admin.reassign(
-                Dictionary(uniqueKeysWithValues: part.map { ($0.key, .some($0.value)) }))
-            for (partition, _) in part {
-                if case .failure(let error) = results[partition] {
-                    Program.complain("\(error)")
-                } else {
-                    count += 1
-                }
-            }
-        }
-        return count
-    }
-
-    /// Waits until no partition is leaving the broker, or until `--timeout`.
-    private func wait() async throws {
-        let limit = command.duration("timeout")
-        var waited = Duration.zero
-        while true {
-            let left = try await admin.listReassignments().filter { $0.removing.contains(broker) }
-            if left.isEmpty { return }
-            if waited >= limit {
-                throw CommandFailure(
-                    "\(TopicCommand.count(left.count, "partition")) still leave broker \(broker), also "
-                        + "without this command; run it again to wait, with a longer --timeout")
-            }
-            Pause().wait(nanoseconds: .nanoseconds(seconds: Self.pauseSeconds))
-            waited += .seconds(Self.pauseSeconds)
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import SystemIO
@@ -67,7 +68,7 @@ enum LogDirectoriesCommand {
             line += "out of use: \(fault)"
         } else {
             line +=
-                "\(ByteCountText.format(total)), \(TopicCommand.count(directory.replicas.count, "partition"))"
+                "\(ByteCountText.format(total)), \(counted(directory.replicas.count, "partition"))"
             if let usable = directory.usableByteCount { line += ", \(ByteCountText.format(usable)) free" }
         }
         try output.line(line)

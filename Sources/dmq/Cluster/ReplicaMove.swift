@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -78,7 +79,7 @@ struct ReplicaMove {
             if left.isEmpty { return true }
             if clock.monotonicNanoseconds() - start >= limit {
                 throw CommandFailure(
-                    "\(TopicCommand.count(left.count, "replica")) still on the way to \(path), also "
+                    "\(counted(left.count, "replica")) still on the way to \(path), also "
                         + "without this command; dmq log-dirs --partitions shows the progress")
             }
             Pause().wait(nanoseconds: Self.pauseNanoseconds)

@@ -5,25 +5,34 @@ import SystemIO
 
 /// `dmq completion`: the scripts with which shells complete the command line.
 enum CompletionCommand {
-    static let command = Subcommand(description: description) { command in
-        if command.path.last == names {
-            guard let kind = NameKind(rawValue: command.arguments[0]) else {
-                throw CommandLineError.badValue(
-                    option: "KIND", value: command.arguments[0],
-                    reason: "use \(NameKind.allCases.map(\.rawValue).joined(separator: ", "))")
+    private enum Action: String, CommandAction {
+        case bash, zsh, fish, names
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        let text =
+            switch action {
+            case .bash: CompletionScript(Program.description).text(.bash)
+            case .zsh: CompletionScript(Program.description).text(.zsh)
+            case .fish: CompletionScript(Program.description).text(.fish)
+            case .names: try await names(command.arguments[0])
             }
-            // A broker that does not respond only costs the names.
-            let found = (try? await kind.names()) ?? []
-            // The shell would print control characters, and could not use a name with escapes.
-            let printable = found.filter { escapingControls($0) == $0 }
-            try StandardStream.output.write(printable.map { $0 + "\n" }.joined())
-            return 0
-        }
-        try StandardStream.output.write(CompletionScript(Program.description).text(command.path.last ?? ""))
+        try StandardStream.output.write(text)
         return 0
     }
 
-    private static let names = "names"
+    /// The names of a kind, one on each line.
+    private static func names(_ word: String) async throws(CommandLineError) -> String {
+        guard let kind = NameKind(rawValue: word) else {
+            throw .badValue(
+                option: "KIND", value: word,
+                reason: "use \(NameKind.allCases.map(\.rawValue).joined(separator: ", "))")
+        }
+        // A broker that does not respond only costs the names.
+        let found = (try? await kind.names()) ?? []
+        // The shell would print control characters, and could not use a name with escapes.
+        return found.filter { escapingControls($0) == $0 }.map { $0 + "\n" }.joined()
+    }
 
     private static let description = CommandDescription(
         name: "completion", summary: "Prints a script with which a shell completes the command line.",
@@ -38,7 +47,7 @@ enum CompletionCommand {
                 name: "fish", summary: "For fish.",
                 examples: [CommandExample("dmq completion fish | source", "in config.fish")]),
             CommandDescription(
-                name: names, summary: "Prints names of topics, groups, ...; used by the scripts.",
+                name: "names", summary: "Prints names of topics, groups, ...; used by the scripts.",
                 arguments: CommandArguments(
                     "KIND", count: 1...1, NameKind.allCases.map(\.rawValue).joined(separator: ", "))),
         ])

@@ -33,11 +33,13 @@ struct CompletionScript {
         self.places = places
     }
 
-    func text(_ shell: String) -> String {
+    enum Shell: CaseIterable { case bash, zsh, fish }
+
+    func text(_ shell: Shell) -> String {
         switch shell {
-        case "fish": fish
-        case "zsh": "autoload -Uz bashcompinit && bashcompinit\n" + bash
-        default: bash
+        case .fish: fish
+        case .zsh: "autoload -Uz bashcompinit && bashcompinit\n" + bash
+        case .bash: bash
         }
     }
 

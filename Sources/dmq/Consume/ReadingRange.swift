@@ -1,3 +1,4 @@
+internal import ClusterTools
 import DMQClient
 import RecordFormat
 

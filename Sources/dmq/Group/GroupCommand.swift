@@ -1,3 +1,4 @@
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -5,19 +6,21 @@ import SystemIO
 
 /// `dmq group`: shows consumer groups, and changes their committed offsets.
 enum GroupCommand {
-    static let command = Subcommand(description: description) { command in
-        try await ClientOptions.withClient(command) { client in
-            let output = Output()
-            let isClean: Bool
-            switch command.path.last {
-            case "list": isClean = try await list(command, Admin(client, command), output)
-            case "describe": isClean = try await GroupReport(command, client, output).run()
-            case "reset-offsets": isClean = try await OffsetReset(command, client, output).run()
-            case "delete": isClean = try await delete(command, Admin(client, command), output)
-            default: isClean = try await deleteOffsets(command, Admin(client, command), output)
+    private enum Action: String, CommandAction {
+        case list, describe, delete
+        case resetOffsets = "reset-offsets"
+        case deleteOffsets = "delete-offsets"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            switch action {
+            case .list: try await list(command, Admin(client, command), output)
+            case .describe: try await GroupReport(command, client, output).run()
+            case .resetOffsets: try await OffsetReset(command, client, output).run()
+            case .delete: try await delete(command, Admin(client, command), output)
+            case .deleteOffsets: try await deleteOffsets(command, Admin(client, command), output)
             }
-            try output.flush()
-            return isClean ? 0 : 1
         }
     }
 
@@ -96,8 +99,8 @@ enum GroupCommand {
                 .text("type", "type") { $0.type }, .text("protocol", "protocolType") { $0.protocolType },
                 .number("coordinator", "coordinator") { $0.coordinator },
             ])
-        return try await AbsentCoordinators.complain(
-            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures)
+        return try await AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Program.complain)
     }
 
     // MARK: delete

@@ -1,4 +1,6 @@
 import Base
+internal import ClusterRules
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -19,7 +21,7 @@ struct GroupReport {
 
         var lag: Int64? {
             guard let committed, let end else { return nil }
-            return max(0, end - committed)
+            return GroupLag.recordCount(committed: committed, end: end)
         }
     }
 
@@ -161,15 +163,13 @@ struct GroupReport {
 
     /// The age of the first record after the committed offset; nil if it is unknown.
     private static func age(_ line: Line, _ now: Timestamp) -> Int64? {
-        if line.lag == 0 { return 0 }
-        guard let oldest = line.oldest, oldest.rawValue >= 0 else { return nil }
-        return max(0, now.rawValue.subtractingSaturated(oldest.rawValue))
+        line.lag.flatMap { GroupLag.milliseconds(recordCount: $0, next: line.oldest, now: now) }
     }
 
     // MARK: Text
 
     private func text(_ group: GroupDescription, _ lines: [Line], _ now: Timestamp) throws {
-        let count = TopicCommand.count(group.members.count, "member")
+        let count = counted(group.members.count, "member")
         let assignor = group.assignor.isEmpty ? "" : "  assignor \(group.assignor)"
         let epochs = group.epochs.map { "  epoch \($0.group), assigned \($0.assignment)" } ?? ""
         let kept = "coordinator \(group.coordinator)"

@@ -1,16 +1,19 @@
 import Base
+internal import ClusterRules
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
 
 /// `dmq group reset-offsets`: changes committed offsets.
 struct OffsetReset {
-    /// The new offset.
-    private enum Target {
-        case earliest, latest
-        case offset(Int64)
-        case time(Timestamp)
-        case shift(Int64)
+    /// The options that name the target.
+    private enum TargetOption: String, CaseIterable {
+        case earliest = "to-earliest"
+        case latest = "to-latest"
+        case offset = "to-offset"
+        case time = "to-time"
+        case shift = "shift-by"
     }
 
     private struct Change {
@@ -23,7 +26,7 @@ struct OffsetReset {
     private let client: Client
     private let output: Output
     private let group: String
-    private let target: Target
+    private let target: OffsetResetTarget
     private let choice: PartitionChoice
 
     init(_ command: ParsedCommand, _ client: Client, _ output: Output) throws(CommandLineError) {
@@ -35,21 +38,20 @@ struct OffsetReset {
         choice = try PartitionChoice(command.texts("topic"))
     }
 
-    private static func target(_ command: ParsedCommand) throws(CommandLineError) -> Target {
-        let names = ["to-earliest", "to-latest", "to-offset", "to-time", "shift-by"]
-        let given = names.filter { command.has($0) }
+    private static func target(_ command: ParsedCommand) throws(CommandLineError) -> OffsetResetTarget {
+        let given = TargetOption.allCases.filter { command.has($0.rawValue) }
         guard given.count == 1 else {
             throw .badValue(
-                option: "the target", value: given.map { "--" + $0 }.joined(separator: " "),
+                option: "the target", value: given.map { "--" + $0.rawValue }.joined(separator: " "),
                 reason: "use one of --to-earliest, --to-latest, --to-offset, --to-time and --shift-by"
             )
         }
         switch given[0] {
-        case "to-earliest": return .earliest
-        case "to-latest": return .latest
-        case "to-offset": return .offset(Int64(command.integer("to-offset")))
-        case "to-time": return .time(MomentOption.start(command, "to-time") ?? Timestamp(0))
-        default:
+        case .earliest: return .earliest
+        case .latest: return .latest
+        case .offset: return .offset(Offset(Int64(command.integer("to-offset"))))
+        case .time: return .time(MomentOption.timestamp(command, "to-time") ?? Timestamp(0))
+        case .shift:
             let text = command.text("shift-by")
             guard let count = Int64(text) else {
                 throw .badValue(option: "--shift-by", value: text, reason: "use a number of records")
@@ -63,7 +65,7 @@ struct OffsetReset {
         let admin = Admin(client, command)
         let described = try await admin.describeGroup(group)
         guard described.members.isEmpty else {
-            let count = TopicCommand.count(described.members.count, "member")
+            let count = counted(described.members.count, "member")
             throw CommandFailure(
                 "group \(group) has \(count), which would overwrite the offsets; stop them first")
         }
@@ -123,26 +125,14 @@ struct OffsetReset {
         let first = unavailable.take(try await client.availableOffsets(all, .earliest))
         let next = unavailable.take(try await nexts)
         var timed: [TopicPartition: FoundOffset] = [:]
-        if case .time(let time) = target {
+        if let time = target.lookupTimestamp {
             timed = unavailable.take(try await client.availableOffsets(Array(next.keys), .timestamp(time)))
         }
         return all.compactMap { partition in
-            guard unavailable.errors[partition] == nil, let first = first[partition]?.offset,
-                let next = next[partition]?.offset
-            else { return nil }
-            let from = stored[partition]?.offset
-            let to: Offset
-            switch target {
-            case .earliest: to = first
-            case .latest: to = next
-            case .offset(let number): to = Offset(number)
-            case .time:
-                let found = timed[partition]?.offset ?? Offset(-1)
-                // All records are older.
-                to = found.rawValue < 0 ? next : found
-            case .shift(let count): to = Offset((from ?? first).rawValue.addingSaturated(count))
-            }
-            return Change(partition: partition, from: from, to: min(max(to, first), next))
+            target.change(
+                committed: stored[partition]?.offset, start: first[partition]?.offset,
+                end: next[partition]?.offset, lookedUp: timed[partition]?.offset
+            ).map { Change(partition: partition, from: $0.from, to: $0.to) }
         }
     }
 

@@ -1,27 +1,33 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import SystemIO
 
 /// `dmq chaos`: simulates failures of machines and networks in a cluster of `dmq up`.
 enum ChaosCommand {
-    static let command = Subcommand(description: description) { command in
+    private enum Action: String, CommandAction {
+        case kill, pause, partition
+        case killLeader = "kill-leader"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
         let cluster = try LocalCluster.load(command.text("dir"))
         let id = try await chosen(command, cluster)
         let node = try cluster.node(id)
         guard node.processID > 0 else {
             throw CommandFailure("node \(id) does not run; start it with dmq up")
         }
-        switch command.path.last {
-        case "pause":
+        switch action {
+        case .pause:
             return try hold(command, "node \(id) is paused", "node \(id) goes on") { isPaused in
                 try ChildProcess.send(isPaused ? .pause : .resume, to: node.processID)
             }
-        case "partition":
+        case .partition:
             return try hold(command, "node \(id) is isolated", "node \(id) is connected again") { isApart in
                 try isolate(node, in: cluster, isApart)
             }
-        default:
+        case .kill, .killLeader:
             try ChildProcess.send(.kill, to: node.processID)
             try say("node \(id) was killed")
             return 0

@@ -1,5 +1,6 @@
 import Base
 import Broker
+internal import ClusterTools
 internal import CommandLineKit
 import RecordFormat
 import Settings
@@ -7,10 +8,8 @@ import SystemIO
 
 /// `dmq cluster format`: writes the IDs of the cluster and of the log directories before their node starts.
 enum FormatCommand {
-    static let name = "format"
-
     static let description = CommandDescription(
-        name: name, summary: "Prepares the log directories of a node for a cluster.",
+        name: "format", summary: "Prepares the log directories of a node for a cluster.",
         options: ServerSettings.options + [
             CommandOption(
                 "cluster-id", short: "t", .text, placeholder: "ID",

@@ -1,3 +1,4 @@
+internal import ClusterTools
 import SystemIO
 internal import TextFormats
 

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 import Settings
 internal import TextFormats
 

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import Settings

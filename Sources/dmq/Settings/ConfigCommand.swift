@@ -1,18 +1,23 @@
+internal import ClusterTools
 internal import CommandLineKit
 @_spi(Commands) import DMQClient
 import SystemIO
 
 /// `dmq config`: shows and changes the settings of topics, brokers and client metrics.
 enum ConfigCommand {
-    static let command = Subcommand(description: description) { command in
-        if command.path.last == "subscriptions" {
-            return try await ClientOptions.withClient(command) { client in
+    private enum Action: String, CommandAction {
+        case list, get, set, subscriptions
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        switch action {
+        case .list: try await withTarget(command, list)
+        case .get: try await withTarget(command, get)
+        case .set: try await withTarget(command, set)
+        case .subscriptions:
+            try await ClientOptions.withClient(command) { client in
                 try await listSubscriptions(command, Admin(client, command))
             }
-        }
-        let resource = try ConfigTarget(command)
-        return try await ClientOptions.withClient(command) { client in
-            try await run(command, Admin(client, command), resource)
         }
     }
 
@@ -70,59 +75,72 @@ enum ConfigCommand {
         return 0
     }
 
-    private static func run(
-        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget
+    /// Runs a subcommand that is about the settings of one topic, broker or subscription.
+    private static func withTarget(
+        _ command: ParsedCommand, _ body: (ParsedCommand, Admin, ConfigTarget, Output) async throws -> Void
     ) async throws -> Int32 {
-        let output = Output()
-        switch command.path.last {
-        case "set":
-            var changes: [(name: String, change: ConfigChange)] = []
-            for text in command.arguments {
-                let given = try Setting.parse(text, option: "the setting")
-                changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
+        let resource = try ConfigTarget(command)
+        return try await ClientOptions.withOutput(command) { client, output in
+            try await body(command, Admin(client, command), resource, output)
+            return true
+        }
+    }
+
+    private static func set(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        var changes: [(name: String, change: ConfigChange)] = []
+        for text in command.arguments {
+            let given = try Setting.parse(text, option: "the setting")
+            changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
+        }
+        try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
+        if command.flag("json") {
+            let names = changes.map(\.name)
+            for entry in try await resource.describe(admin, names: names) {
+                try json(entry, output)
             }
-            try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
+        } else {
+            try output.line("\(resource) \(command.flag("dry-run") ? "can be changed" : "changed")")
+        }
+    }
+
+    private static func get(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        let entries = try await resource.describe(admin, names: command.arguments)
+        for name in command.arguments {
+            guard let entry = entries.first(where: { $0.name == name }) else {
+                throw CommandFailure("\(resource) has no setting \(name); dmq config list shows them")
+            }
             if command.flag("json") {
-                let names = changes.map(\.name)
-                for entry in try await resource.describe(admin, names: names) {
-                    try json(entry, output)
-                }
+                try json(entry, output)
             } else {
-                try output.line("\(resource) \(command.flag("dry-run") ? "can be changed" : "changed")")
-            }
-        case "get":
-            let entries = try await resource.describe(admin, names: command.arguments)
-            for name in command.arguments {
-                guard let entry = entries.first(where: { $0.name == name }) else {
-                    throw CommandFailure("\(resource) has no setting \(name); dmq config list shows them")
-                }
-                if command.flag("json") {
-                    try json(entry, output)
-                } else {
-                    try output.line(
-                        command.arguments.count == 1 ? entry.value ?? "" : "\(name)=\(entry.value ?? "")")
-                }
-            }
-        default:
-            let entries = try await resource.describe(admin)
-                .filter { !command.flag("changed") || !$0.isDefault }
-            if command.flag("json") {
-                for entry in entries { try json(entry, output) }
-            } else {
-                var table = TextTable(columns: [
-                    ("setting", .left), ("value", .left), ("from", .left), ("", .left),
-                ])
-                for entry in entries.filter({ !$0.isDefault }) + entries.filter(\.isDefault) {
-                    table.append([
-                        entry.name, entry.isSensitive ? "(secret)" : entry.value ?? "",
-                        entry.source.lowercased(), entry.isReadOnly ? "read only" : "",
-                    ])
-                }
-                try output.write(Array(table.shown.utf8))
+                try output.line(
+                    command.arguments.count == 1 ? entry.value ?? "" : "\(name)=\(entry.value ?? "")")
             }
         }
-        try output.flush()
-        return 0
+    }
+
+    private static func list(
+        _ command: ParsedCommand, _ admin: Admin, _ resource: ConfigTarget, _ output: Output
+    ) async throws {
+        let entries = try await resource.describe(admin)
+            .filter { !command.flag("changed") || !$0.isDefault }
+        if command.flag("json") {
+            for entry in entries { try json(entry, output) }
+        } else {
+            var table = TextTable(columns: [
+                ("setting", .left), ("value", .left), ("from", .left), ("", .left),
+            ])
+            for entry in entries.filter({ !$0.isDefault }) + entries.filter(\.isDefault) {
+                table.append([
+                    entry.name, entry.isSensitive ? "(secret)" : entry.value ?? "",
+                    entry.source.lowercased(), entry.isReadOnly ? "read only" : "",
+                ])
+            }
+            try output.write(Array(table.shown.utf8))
+        }
     }
 
     private static func json(_ entry: ConfigEntry, _ output: Output) throws {

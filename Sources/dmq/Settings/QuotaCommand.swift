@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import Settings
@@ -6,15 +7,22 @@ internal import TextFormats
 
 /// `dmq quota`: shows and changes the quotas of clients.
 enum QuotaCommand {
-    static let command = Subcommand(description: description) { command in
+    private enum Action: String, CommandAction {
+        case list, set, remove
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
         let entity = try entity(command)
-        let changes = try changes(command)
+        if entity.parts.isEmpty && action != .list {
+            throw CommandLineError.missingOption("--user, --client or --ip", expected: "NAME")
+        }
+        let changes = action == .set ? try changes(command) : [:]
         return try await ClientOptions.withClient(command) { client in
             let output = Output()
-            switch command.path.last {
-            case "set": try await change(entity, changes, command, Admin(client, command), output)
-            case "remove": try await remove(entity, command, Admin(client, command), output)
-            default: try await list(entity, command, Admin(client, command), output)
+            switch action {
+            case .set: try await change(entity, changes, command, Admin(client, command), output)
+            case .remove: try await remove(entity, command, Admin(client, command), output)
+            case .list: try await list(entity, command, Admin(client, command), output)
             }
             try output.flush()
             return 0
@@ -83,14 +91,10 @@ enum QuotaCommand {
                 option: "--ip", value: command.textIfGiven("ip") ?? "defaults",
                 reason: "a quota is for an address, or for a user and client")
         }
-        if parts.isEmpty && command.path.last != "list" {
-            throw .missingOption("--user, --client or --ip", expected: "NAME")
-        }
         return QuotaEntity(parts)
     }
 
     private static func changes(_ command: ParsedCommand) throws(CommandLineError) -> [String: Double?] {
-        if command.path.last != "set" { return [:] }
         var changes: [String: Double?] = [:]
         for text in command.arguments {
             let (name, value) = try Setting.parse(
@@ -132,7 +136,7 @@ enum QuotaCommand {
             }
         }
         let names = changes.keys.sorted().joined(separator: ", ")
-        let word = command.path.last == "remove" ? "removed" : "changed"
+        let word = Action(command) == .remove ? "removed" : "changed"
         try output.line("\(names) of \(name(of: entity)) \(isDryRun ? "can be " : "")\(word)")
     }
 

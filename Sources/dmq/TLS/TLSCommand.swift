@@ -1,9 +1,20 @@
+internal import ClusterTools
 internal import CommandLineKit
 import SystemIO
 
 /// `dmq tls`: certificates for tests and first steps with TLS.
 enum TLSCommand {
-    static let command = Subcommand(description: description) { command in
+    private enum Action: String, CommandAction {
+        case makeTestCertificates = "make-test-certificates"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        switch action {
+        case .makeTestCertificates: try makeTestCertificates(command)
+        }
+    }
+
+    private static func makeTestCertificates(_ command: ParsedCommand) throws -> Int32 {
         let directory = try absolute(command.arguments.first ?? defaultDirectory)
         let certificates = try TestCertificates(
             directory: directory, hosts: command.texts("host"), user: command.text("user"),

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import Security
@@ -6,14 +7,18 @@ internal import TextFormats
 
 /// `dmq token`: delegation tokens, with which programs log in on behalf of a user.
 enum TokenCommand {
-    static let command = Subcommand(description: description) { command in
+    private enum Action: String, CommandAction {
+        case list, create, renew, expire
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
         try await ClientOptions.withClient(command) { client in
             let admin = Admin(client, command)
             let output = Output()
-            switch command.path.last {
-            case "create": try await create(command, admin, output)
-            case "renew", "expire": try await move(command, admin, output)
-            default: try await list(command, admin, output)
+            switch action {
+            case .create: try await create(command, admin, output)
+            case .renew, .expire: try await move(renews: action == .renew, command, admin, output)
+            case .list: try await list(command, admin, output)
             }
             try output.flush()
             return 0
@@ -86,14 +91,16 @@ enum TokenCommand {
                 + " username=\"\(token.id)\" password=\"\(secret)\" tokenauth=\"true\";")
     }
 
-    private static func move(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+    private static func move(renews: Bool, _ command: ParsedCommand, _ admin: Admin, _ output: Output)
+        async throws
+    {
         let id = command.arguments.first ?? ""
         guard let token = try await admin.delegationTokens().first(where: { $0.id == id }) else {
             throw CommandFailure("there is no token \(id); dmq token list shows those that you may see")
         }
         let span = milliseconds(command, "for")
         let end =
-            command.path.last == "renew"
+            renews
             ? try await admin.renewDelegationToken(token, milliseconds: span)
             : try await admin.expireDelegationToken(token, milliseconds: span)
         try output.line("token \(id) ends at \(time(end))")

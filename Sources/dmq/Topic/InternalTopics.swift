@@ -1,3 +1,4 @@
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 

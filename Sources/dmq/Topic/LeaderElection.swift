@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -39,7 +40,7 @@ enum LeaderElection {
         if !command.flag("json") {
             try output.line(
                 count == 0
-                    ? "no partition got another leader" : "\(TopicCommand.count(count, "partition")) led anew"
+                    ? "no partition got another leader" : "\(counted(count, "partition")) led anew"
             )
         }
         return isClean

@@ -1,4 +1,7 @@
 import Base
+internal import ClusterMetadata
+internal import ClusterRules
+internal import ClusterTools
 import DMQClient
 import RecordFormat
 internal import TextFormats
@@ -14,31 +17,26 @@ struct ReplicaState {
 
     private var followers: [FollowerDescription] { replication?.followers ?? [] }
 
-    /// Replicas without those that a reassignment is adding.
-    private var settledReplicas: [Int32] {
-        partition.replicas.filter { !(move?.adding.contains($0) ?? false) }
+    var health: PartitionHealth {
+        let (replicaCount, addingCount) = (partition.replicas.count, move?.adding.count ?? 0)
+        let derived = configuredMinimum.map {
+            PartitionImage.minimumInSyncReplicas($0, replicas: replicaCount, adding: addingCount)
+        }
+        return PartitionHealth(
+            hasLeader: partition.leader != nil, replicaCount: replicaCount, addingCount: addingCount,
+            inSyncCount: partition.inSyncReplicas.count,
+            neededCount: replication?.neededInSyncReplicas ?? derived)
     }
-
-    /// A partition is not asked for more in-sync replicas than it has.
-    private var neededCount: Int? {
-        replication?.neededInSyncReplicas ?? configuredMinimum.map { max(1, min($0, settledReplicas.count)) }
-    }
-
-    var isUnderReplicated: Bool { partition.inSyncReplicas.count < settledReplicas.count }
-    /// `acks=all` is refused.
-    var isUnderMinimum: Bool { neededCount.map { partition.inSyncReplicas.count < $0 } ?? false }
-    /// With one in-sync replica less, `acks=all` is refused.
-    var isAtMinimum: Bool { neededCount == partition.inSyncReplicas.count }
 
     /// In a few words.
     var summary: String {
         var words: [String] = []
-        if partition.leader == nil {
-            words.append("offline")
-        } else if isUnderMinimum {
-            words.append("under min ISR")
-        } else if isUnderReplicated {
-            words.append(isAtMinimum ? "under-replicated, at min ISR" : "under-replicated")
+        switch health.problem {
+        case .offline: words.append("offline")
+        case .underMinimum: words.append("under min ISR")
+        case .underReplicated:
+            words.append(health.isAtMinimum ? "under-replicated, at min ISR" : "under-replicated")
+        case nil: break
         }
         if move != nil { words.append("moving") }
         return words.isEmpty ? "ok" : words.joined(separator: ", ")
@@ -54,7 +52,7 @@ struct ReplicaState {
     /// `2: 1500 records, 12 s`
     private static func describe(_ follower: FollowerDescription) -> String {
         guard let missing = follower.missingRecordCount else { return "\(follower.broker): not fetching" }
-        let records = "\(follower.broker): \(TopicCommand.count(missing, "record"))"
+        let records = "\(follower.broker): \(counted(missing, "record"))"
         return follower.lagMilliseconds.map { "\(records), \($0 / 1000) s" } ?? records
     }
 
@@ -79,9 +77,9 @@ extension ReplicaState {
     /// The fields of a partition in JSON.
     func write(_ json: inout JSONText) {
         json.field("state", summary)
-        json.field("underReplicated", isUnderReplicated)
-        json.field("underMinISR", isUnderMinimum)
-        json.field("atMinISR", isAtMinimum)
+        json.field("underReplicated", health.isUnderReplicated)
+        json.field("underMinISR", health.isUnderMinimum)
+        json.field("atMinISR", health.isAtMinimum)
         json.array("adding") { json in for node in move?.adding ?? [] { json.value(node) } }
         json.array("removing") { json in for node in move?.removing ?? [] { json.value(node) } }
         json.array("followers") { json in

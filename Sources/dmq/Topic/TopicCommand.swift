@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -6,9 +7,23 @@ import SystemIO
 
 /// `dmq topic`: creates, shows, changes and deletes topics.
 enum TopicCommand {
-    static let command = Subcommand(description: description) { command in
-        try await ClientOptions.withClient(command, propertiesName: "command-config") { client in
-            try await run(command, Admin(client, command), client)
+    private enum Action: String, CommandAction {
+        case create, list, describe, alter, trim, delete
+        case electLeaders = "elect-leaders"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command, propertiesName: "command-config") { client, output in
+            let admin = Admin(client, command)
+            switch action {
+            case .create: return try await create(command, admin, output)
+            case .list: return try await list(command, admin, output)
+            case .describe: return try await TopicReport(command, admin, client, output).run()
+            case .alter: return try await alter(command, admin, output)
+            case .trim: return try await TopicTrim(command, client, output).run()
+            case .electLeaders: return try await LeaderElection.run(command, admin, output)
+            case .delete: return try await TopicDeletion.run(command, admin, output)
+            }
         }
     }
 
@@ -81,23 +96,6 @@ enum TopicCommand {
             TopicDeletion.description,
         ])
 
-    private static func run(_ command: ParsedCommand, _ admin: Admin, _ client: Client) async throws -> Int32
-    {
-        let output = Output()
-        let isClean: Bool
-        switch command.path.last {
-        case "create": isClean = try await create(command, admin, output)
-        case "list": isClean = try await list(command, admin, output)
-        case "describe": isClean = try await TopicReport(command, admin, client, output).run()
-        case "elect-leaders": isClean = try await LeaderElection.run(command, admin, output)
-        case "alter": isClean = try await alter(command, admin, output)
-        case "trim": isClean = try await TopicTrim(command, client, output).run()
-        default: isClean = try await TopicDeletion.run(command, admin, output)
-        }
-        try output.flush()
-        return isClean ? 0 : 1
-    }
-
     private static func create(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws
         -> Bool
     {
@@ -123,7 +121,7 @@ enum TopicCommand {
                 } else {
                     let word = command.flag("dry-run") ? "can be made" : "made"
                     let count =
-                        created.partitions < 0 ? "" : " with \(count(created.partitions, "partition"))"
+                        created.partitions < 0 ? "" : " with \(counted(created.partitions, "partition"))"
                     try output.line("topic \(name) \(word)\(count)")
                 }
             case .failure(let error):
@@ -136,10 +134,6 @@ enum TopicCommand {
             }
         }
         return isClean
-    }
-
-    static func count(_ number: some BinaryInteger, _ noun: String) -> String {
-        "\(number) \(noun)\(number == 1 ? "" : "s")"
     }
 
     private static func list(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -130,7 +131,7 @@ struct TopicReport {
         _ topic: TopicDescription, _ settings: [ConfigEntry], _ ends: Ends?, _ states: [ReplicaState]
     ) throws {
         try output.line(
-            "topic \(topic.name)  id \(topic.id)  \(TopicCommand.count(topic.partitions.count, "partition"))")
+            "topic \(topic.name)  id \(topic.id)  \(counted(topic.partitions.count, "partition"))")
         for entry in settings { try output.line("  \(entry.name)=\(entry.value ?? "")") }
         var columns: [(title: String, alignment: TextTable.Alignment)] = [
             ("partition", .right), ("leader", .right), ("epoch", .right), ("replicas", .left),

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -33,11 +34,12 @@ struct HangingTransactions {
         unavailable.complain()
         if suspects.isEmpty { return unavailable.isEmpty }
         let transactions = try await admin.listTransactions(producerIDs: suspects.map(\.producerID))
-        let isComplete = try await AbsentCoordinators.complain(
-            admin, topic: AbsentCoordinators.ofTransactions, "transactions", transactions.failures)
+        let isComplete = try await AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofTransactions, "transactions", transactions.failures,
+            to: Program.complain)
         guard isComplete else {
             throw CommandFailure(
-                "\(TopicCommand.count(suspects.count, "transaction")) may hang; that is known only when all "
+                "\(counted(suspects.count, "transaction")) may hang; that is known only when all "
                     + "coordinators are available")
         }
         let unknown = try await unknown(suspects, transactions.found, admin)

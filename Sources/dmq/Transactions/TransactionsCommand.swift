@@ -1,3 +1,4 @@
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import RecordFormat
@@ -6,18 +7,19 @@ internal import TextFormats
 
 /// `dmq transactions`: shows transactions, finds those that hang, and ends them.
 enum TransactionsCommand {
-    static let command = Subcommand(description: description) { command in
-        try await ClientOptions.withClient(command) { client in
-            let output = Output()
-            let isClean: Bool
-            switch command.path.last {
-            case "list": isClean = try await list(command, Admin(client, command), output)
-            case "describe": isClean = try await describe(command, Admin(client, command), output)
-            case "find-hanging": isClean = try await HangingTransactions(command, client, output).run()
-            default: isClean = try await abort(command, Admin(client, command), output)
+    private enum Action: String, CommandAction {
+        case list, describe, abort
+        case findHanging = "find-hanging"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            switch action {
+            case .list: try await list(command, Admin(client, command), output)
+            case .describe: try await describe(command, Admin(client, command), output)
+            case .findHanging: try await HangingTransactions(command, client, output).run()
+            case .abort: try await abort(command, Admin(client, command), output)
             }
-            try output.flush()
-            return isClean ? 0 : 1
         }
     }
 
@@ -96,8 +98,9 @@ enum TransactionsCommand {
                 .number("producer", "producerId") { $0.producerID.rawValue },
                 .number("coordinator", "coordinator") { $0.coordinator },
             ])
-        return try await AbsentCoordinators.complain(
-            admin, topic: AbsentCoordinators.ofTransactions, "transactions", found.failures)
+        return try await AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofTransactions, "transactions", found.failures,
+            to: Program.complain)
     }
 
     // MARK: describe

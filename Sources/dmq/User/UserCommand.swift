@@ -1,31 +1,36 @@
 import Base
+internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 import Security
 
 /// `dmq user`: shows and changes the users that log in with SCRAM.
 enum UserCommand {
-    static let command = Subcommand(description: description) { command in
+    private enum Action: String, CommandAction {
+        case list, add, remove
+        case setPassword = "set-password"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
         let name = command.arguments.first ?? ""
-        let needsPassword = ["add", "set-password"].contains(command.path.last)
         return try await ClientOptions.withClient(command) { client in
             let admin = Admin(client, command)
             let output = Output()
-            switch command.path.last {
-            case "add":
+            switch action {
+            case .add:
                 try await checkAbsence(of: name, admin)
                 try await set(mechanisms(command), name, command, admin)
                 try output.line("user \(name) added")
-            case "set-password":
+            case .setPassword:
                 let known = try await user(name, admin).credentials.keys
                 try await set(known.sorted { $0.rawValue < $1.rawValue }, name, command, admin)
                 try output.line("password of user \(name) changed")
-            case "remove":
+            case .remove:
                 for mechanism in try await user(name, admin).credentials.keys {
                     try await admin.removeCredential(of: name, mechanism)
                 }
                 try output.line("user \(name) removed")
-            default: try await list(admin, output, asJSON: command.flag("json"))
+            case .list: try await list(admin, output, asJSON: command.flag("json"))
             }
             try output.flush()
             return 0

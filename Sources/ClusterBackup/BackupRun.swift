@@ -1,0 +1,325 @@
+import Base
+internal import ClusterTools
+public import DMQClient
+import RecordFormat
+import SystemIO
+
+/// Copies topics, settings, permissions and group offsets of a running cluster into a folder.
+///
+/// Committed offsets are read before the ends of the partitions, so that a backup contains all records that a
+/// group had read.
+public final class BackupRun {
+    private let client: Client
+    private let folder: BackupFolder
+    private let observer: CopyObserver
+    private let brokerCount: Int
+    private var content: BackupContent
+    /// The selected topics that exist, and the committed offsets in them.
+    private var topics: [TopicDescription] = []
+    private var commits: [BackupContent.Commit] = []
+    /// Whether the backup will be what the cluster has.
+    private var isComplete = true
+    /// Whether the cluster has deleted or lost records in a way that an operator has to know of.
+    private var hasLosses = false
+    private let start = SystemClock().wallClockMilliseconds()
+    /// Topics as they were before this run replaced records that the cluster does not have any more.
+    private var earlier: BackupContent
+    /// The `delete.retention.ms` of each topic that is copied.
+    private var tombstoneMilliseconds: [String: Int64] = [:]
+
+    /// Partitions that are copied at the same time. Each has an open file.
+    private static let partitionsAtOnce = 64
+    /// A partition is read again when retention, compaction or truncation overtakes the copy.
+    private static let maximumRounds = 5
+
+    /// Locks the folder, and reads topics and committed offsets from the cluster. Copies no records yet.
+    /// - Parameters:
+    ///   - path: an empty folder, or an earlier backup of the same cluster, which is continued.
+    ///   - selection: names and patterns of topics; empty for all, or for those of the earlier backup.
+    public init(
+        to path: String, topics selection: [String] = [], _ client: Client, _ observer: CopyObserver
+    ) async throws {
+        self.client = client
+        self.observer = observer
+        // Before the folder is created.
+        let cluster = try await Admin(sharingTimeoutOf: client).describeCluster(includesFenced: true)
+        brokerCount = cluster.brokers.count
+        folder = try BackupFolder(writing: path, warn: observer.warn)
+        content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
+        earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
+        earlier.completed = content.completed ?? start
+        if content.clusterID != cluster.clusterID {
+            throw CommandFailure(
+                "\(folder.path) has a backup of the cluster \(content.clusterID), but this is "
+                    + "\(cluster.clusterID); choose another folder")
+        }
+        if !selection.isEmpty, selection != content.selection {
+            let known = content.selection.isEmpty ? "all topics" : content.selection.joined(separator: ", ")
+            throw CommandFailure(
+                "the backup in \(folder.path) is of \(known); choose another folder for other topics")
+        }
+        topics = try await findTopics()
+        commits = try await readCommits(Set(topics.map(\.name)))
+        try await merge(topics)
+    }
+
+    /// Copies the records and everything else. On return the backup is on stable storage. Call it once.
+    /// - Parameter isStopRequested: asked between fetches. If it returns true, the copied records are synced
+    ///   and the call throws.
+    public func run(isStopRequested: () -> Bool = { false }) async throws -> CopySummary {
+        content.completed = nil
+        try folder.write(content)
+        var progress = CopyProgress(records: 0, observer)
+        try await copy(topics, &progress, isStopRequested)
+        if isStopRequested() { throw CommandFailure("interrupted; the same command continues the backup") }
+        try await checkIDs(topics)
+        content.commits = commits
+        try await readClusterSettings()
+        if isComplete { content.completed = start }
+        try folder.write(content)
+        try folder.tidy(content)
+        let recordCount = content.topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount }
+        return CopySummary(
+            byteCount: progress.byteCount, topicCount: content.topics.count, recordCount: recordCount,
+            isClean: isComplete && !hasLosses)
+    }
+
+    private func reportIncomplete(_ text: String) {
+        observer.warn(text)
+        isComplete = false
+    }
+
+    private func reportLoss(_ text: String) {
+        observer.warn(text)
+        hasLosses = true
+    }
+
+    /// Reports that the cluster has lost records of a topic, and keeps the backup's copy of them.
+    private func keepEarlier(_ topic: BackupContent.Topic, because reason: String) throws {
+        if !earlier.topics.contains(where: { $0.name == topic.name }) {
+            earlier.topics.append(topic)
+            earlier.commits += content.commits.filter { $0.partition.topic == topic.name }
+        }
+        let path = try folder.writeEarlier(earlier, time: start)
+        reportLoss("\(reason); it is copied again, and 'dmq restore \(path)' restores the earlier records")
+    }
+
+    // MARK: Topics
+
+    /// The selected topics that exist.
+    /// - Throws: if a selection finds nothing that is or was in the cluster.
+    private func findTopics() async throws -> [TopicDescription] {
+        let choice = TopicChoice(content.selection)
+        if content.topics.isEmpty && !choice.isEmpty { return try await choice.find(client) }
+        let admin = Admin(sharingTimeoutOf: client)
+        var results = choice.names.isEmpty ? [:] : try await admin.describeTopics(choice.names)
+        if choice.isEmpty || !choice.patterns.isEmpty {
+            for (name, result) in try await admin.describeTopics()
+            where choice.isEmpty || choice.matches(name) {
+                if (try? result.get())?.isInternal != true { results[name] = result }
+            }
+        }
+        for topic in content.topics where results[topic.name] == nil { noteDeleted(topic.name) }
+        return results.sorted { $0.key < $1.key }.compactMap { name, result in
+            switch result {
+            case .success(let topic): return topic
+            case .failure(let error) where error.code == .unknownTopicOrPartition: noteDeleted(name)
+            case .failure(let error): reportIncomplete("\(name) is not copied: \(error)")
+            }
+            return nil
+        }
+    }
+
+    private func noteDeleted(_ name: String) {
+        observer.warn("\(name) does not exist any more; the backup keeps its records")
+    }
+
+    /// Adds new topics and partitions to the content, and reads the settings of topics.
+    private func merge(_ topics: [TopicDescription]) async throws {
+        // Later runs are to have all records of new partitions, the first one those that are left.
+        let firstOffset: Offset? = content.topics.isEmpty && content.completed == nil ? nil : .zero
+        for topic in topics {
+            if topic.isInternal { throw CommandFailure("\(topic.name) is internal and cannot be backed up") }
+            let new = BackupContent.Topic(name: topic.name, id: topic.id)
+            let place = content.topics.firstIndex { $0.name == topic.name } ?? content.topics.count
+            if place == content.topics.count {
+                content.topics.append(new)
+            } else if content.topics[place].id != topic.id {
+                try keepEarlier(
+                    content.topics[place],
+                    because: "\(topic.name) was deleted and created again since the last backup")
+                content.topics[place] = new
+                content.commits.removeAll { $0.partition.topic == topic.name }
+            }
+            content.topics[place].replicationFactor =
+                brokerCount == 1 ? nil : topic.partitions.map(\.replicas.count).max()
+            while content.topics[place].partitions.count < topic.partitions.count {
+                let number = Int32(content.topics[place].partitions.count)
+                content.topics[place].partitions.append(
+                    BackupContent.Partition(number: number, next: firstOffset))
+            }
+            let settings = try await Admin(sharingTimeoutOf: client).describeSettings(of: .topic(topic.name))
+            content.topics[place].settings = Self.changed(settings)
+            tombstoneMilliseconds[topic.name] =
+                settings.first { $0.name == "delete.retention.ms" }?.value.flatMap { Int64($0) } ?? .max
+        }
+    }
+
+    /// Consumers find topics by name, so records of a topic that was created again may be in the wrong files.
+    private func checkIDs(_ topics: [TopicDescription]) async throws {
+        if topics.isEmpty { return }
+        let current = try await Admin(sharingTimeoutOf: client).describeTopics(topics.map(\.name))
+        for topic in topics {
+            guard case .success(let found)? = current[topic.name], found.id != topic.id else { continue }
+            reportIncomplete("\(topic.name) was deleted and created again during the backup; run it again")
+        }
+    }
+
+    // MARK: Records
+
+    /// A partition to copy.
+    private struct Job {
+        let topicIndex: Int
+        /// Whether its earlier copy cannot be continued.
+        var startsAgain = false
+    }
+
+    private func copy(
+        _ topics: [TopicDescription], _ progress: inout CopyProgress, _ isStopRequested: () -> Bool
+    )
+        async throws
+    {
+        let names = Set(topics.map(\.name))
+        var jobs: [TopicPartition: Job] = [:]
+        for (place, topic) in content.topics.enumerated() where names.contains(topic.name) {
+            for partition in topic.partitions {
+                jobs[TopicPartition(topic: topic.name, partition: partition.number)] = Job(
+                    topicIndex: place, startsAgain: partition.isDoubtful)
+            }
+        }
+        let round = CopyRound(
+            client: client, folder: folder, timeoutMilliseconds: client.configuration.apiMilliseconds)
+        for _ in 0..<Self.maximumRounds where !jobs.isEmpty {
+            var rest = try await plan(jobs)[...]
+            progress.expect(records: rest.reduce(0) { $0 + $1.remainingCount })
+            jobs = [:]
+            while !rest.isEmpty {
+                let part = Array(rest.prefix(Self.partitionsAtOnce))
+                rest = rest.dropFirst(part.count)
+                report(try await round.run(part, &content, &progress, isStopRequested: isStopRequested))
+                if isStopRequested() { return }
+                for copy in part { jobs[copy.partition] = try nextJob(after: copy) }
+            }
+        }
+        for partition in jobs.keys.inOrder() {
+            reportIncomplete("\(partition) changes faster than it can be copied")
+        }
+    }
+
+    private func report(_ unavailable: Unavailable) {
+        for line in unavailable.lines { reportIncomplete(line) }
+    }
+
+    /// Compares the bounds of partitions with their earlier copies.
+    private func plan(_ jobs: [TopicPartition: Job]) async throws -> [PartitionCopy] {
+        let all = jobs.keys.inOrder()
+        var unavailable = Unavailable()
+        let starts = unavailable.take(try await client.availableOffsets(all, .earliest))
+        // The last stable offset: records of open transactions come with a later backup.
+        let ends = unavailable.take(
+            try await client.availableOffsets(all, .latest, isolation: .readCommitted))
+        report(unavailable)
+        return try all.compactMap { partition -> PartitionCopy? in
+            guard let job = jobs[partition], let first = starts[partition]?.offset,
+                let end = ends[partition]?.offset
+            else { return nil }
+            let topic = content.topics[job.topicIndex]
+            var stored = topic.partitions[Int(partition.partition)]
+            var startsAgain = job.startsAgain || first < stored.start ?? .zero
+            if let next = stored.next, next < first {
+                reportLoss(
+                    "\(partition): records \(next) to \(first) were deleted before the backup had them")
+            } else if let next = stored.next, next > max(first, end) {
+                try keepEarlier(
+                    topic, because: "\(partition) has lost records: it ends at \(end), the backup at \(next)")
+                startsAgain = true
+            }
+            if startsAgain {
+                stored = BackupContent.Partition(number: stored.number, generation: stored.generation + 1)
+            }
+            return try PartitionCopy(
+                topic, at: job.topicIndex, stored, isReplacement: startsAgain, bounds: (first, end),
+                tombstoneMilliseconds: tombstoneMilliseconds[topic.name] ?? .max, folder)
+        }
+    }
+
+    /// Nil if this run has nothing more to do for the partition.
+    private func nextJob(after copy: PartitionCopy) throws -> Job? {
+        switch copy.outcome {
+        case .done where copy.state.isDoubtful:
+            reportIncomplete(
+                "\(copy.partition) may have keys that were deleted: copying it took longer than its "
+                    + "delete.retention.ms; raise that, and run the backup again")
+            return nil
+        case .done, .unavailable, nil: return nil
+        case .moved:
+            return Job(topicIndex: copy.topicIndex, startsAgain: copy.isReplacement || copy.state.isDoubtful)
+        case .compacted: return Job(topicIndex: copy.topicIndex, startsAgain: true)
+        case .truncated:
+            try keepEarlier(
+                content.topics[copy.topicIndex],
+                because: "\(copy.partition) has lost records: it has others than the backup")
+            return Job(topicIndex: copy.topicIndex, startsAgain: true)
+        }
+    }
+
+    // MARK: Everything else
+
+    private func readCommits(_ topics: Set<String>) async throws -> [BackupContent.Commit] {
+        let admin = Admin(sharingTimeoutOf: client)
+        let groups = try await admin.listGroups()
+        if try await !AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: observer.warn)
+        {
+            isComplete = false
+        }
+        var commits: [BackupContent.Commit] = []
+        for group in groups.found {
+            let offsets = try await Admin(sharingTimeoutOf: client).groupOffsets(of: group.id)
+            for partition in offsets.keys.inOrder() where topics.contains(partition.topic) {
+                guard let found = offsets[partition] else { continue }
+                commits.append(
+                    BackupContent.Commit(
+                        group: group.id, partition: partition, offset: found.offset, metadata: found.metadata)
+                )
+            }
+        }
+        return commits
+    }
+
+    private func readClusterSettings() async throws {
+        let admin = Admin(sharingTimeoutOf: client)
+        content.brokerSettings = Self.changed(try await admin.describeSettings(of: .broker(nil)))
+        content.quotas = try await admin.describeQuotas().map {
+            BackupContent.Quota(entity: $0.entity, values: $0.values)
+        }
+        do throws(ClientError) {
+            content.access = try await admin.describeAccess()
+        } catch {
+            // Without an authorizer there are no entries.
+            if error.code != .securityDisabled { throw error }
+            content.access = []
+        }
+    }
+
+    /// Settings that were changed for this resource itself. Passwords cannot be read.
+    private static func changed(_ settings: [ConfigEntry]) -> [BackupContent.ChangedSetting] {
+        let sources = ["DYNAMIC_TOPIC_CONFIG", "DYNAMIC_DEFAULT_BROKER_CONFIG"]
+        return settings.compactMap { entry in
+            guard sources.contains(entry.source), let value = entry.value, !entry.isSensitive else {
+                return nil
+            }
+            return BackupContent.ChangedSetting(name: entry.name, value: value)
+        }.sorted { $0.name < $1.name }
+    }
+}

@@ -1,0 +1,91 @@
+import Base
+internal import ClusterTools
+import DMQClient
+import RecordFormat
+
+/// Creates the topics of a backup, and gives them their settings when all records are written.
+///
+/// Until then a topic has other settings, so that old records are neither refused nor deleted nor changed
+/// before all of them are there. These settings also tell a topic whose restoration was interrupted from
+/// others.
+struct RestoredTopic {
+    enum State: Equatable {
+        /// Records are missing; it has the settings for restoring.
+        case open
+        /// It has as many records as the backup, and settings of its own.
+        case done
+        /// Half a sentence with the reason.
+        case refused(String)
+    }
+
+    let topic: BackupContent.Topic
+    private let client: Client
+
+    init(_ topic: BackupContent.Topic, _ client: Client) {
+        self.topic = topic
+        self.client = client
+    }
+
+    private var admin: Admin { Admin(sharingTimeoutOf: client) }
+
+    private static let largestBatchByteCount = 100 << 20
+
+    /// - Parameter timestampLimits: the settings that limit timestamps; Kafka before 3.6 has others.
+    private static func temporarySettings(
+        _ timestampLimits: [String]
+    ) -> [(name: String, value: String)] {
+        [
+            ("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1"),
+            ("compression.type", "producer"), ("message.timestamp.type", "CreateTime"),
+            ("max.message.bytes", "\(largestBatchByteCount)"),
+        ] + timestampLimits.map { ($0, "\(Int64.max)") }
+    }
+
+    /// Creates the topic if it is missing.
+    /// - Parameter ends: the end offsets of its partitions, nil if it does not exist.
+    func prepare(_ ends: [Offset]?, _ target: RestoreTarget, warn: (String) -> Void) async throws -> State {
+        let temporary = Self.temporarySettings(target.timestampLimits)
+        guard let ends else {
+            let factor = topic.replicationFactor.map { Int16(min($0, target.brokerCount)) }
+            let new = NewTopic(
+                topic.name, partitions: Int32(topic.partitions.count), replicationFactor: factor,
+                settings: temporary)
+            for result in try await admin.createTopics([new]).values { _ = try result.get() }
+            if let factor, let wanted = topic.replicationFactor, Int(factor) < wanted {
+                warn(
+                    "\(topic.name) gets \(counted(Int(factor), "replica")) instead of "
+                        + "\(wanted), because the cluster has no more brokers; "
+                        + "'dmq topic alter --replicas' adds replicas later")
+            }
+            return .open
+        }
+        guard ends.count == topic.partitions.count else {
+            return .refused("it exists with \(ends.count) partitions instead of \(topic.partitions.count)")
+        }
+        let changed = try await changedSettings()
+        let isInterrupted = temporary.allSatisfy { changed[$0.name] == $0.value }
+        if isInterrupted { return .open }
+        let isComplete = zip(ends, topic.partitions).allSatisfy { $0.rawValue == $1.recordCount }
+        if isComplete { return .done }
+        guard ends.allSatisfy({ $0 == .zero }) else { return .refused("it exists with other records") }
+        try await admin.alterSettings(
+            of: .topic(topic.name), temporary.map { ($0.name, ConfigChange.set($0.value)) })
+        return .open
+    }
+
+    /// Gives the topic the settings of the backup.
+    func finish() async throws {
+        let wanted = Dictionary(
+            topic.settings.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
+        var changes = try await changedSettings().keys.filter { wanted[$0] == nil }.sorted()
+            .map { ($0, ConfigChange.delete) }
+        changes += topic.settings.map { ($0.name, .set($0.value)) }
+        if !changes.isEmpty { try await admin.alterSettings(of: .topic(topic.name), changes) }
+    }
+
+    private func changedSettings() async throws -> [String: String] {
+        let entries = try await admin.describeSettings(of: .topic(topic.name))
+            .filter { $0.source == "DYNAMIC_TOPIC_CONFIG" }
+        return Dictionary(entries.map { ($0.name, $0.value ?? "") }, uniquingKeysWith: { first, _ in first })
+    }
+}
