@@ -59,7 +59,10 @@ let moduleRules: [ModuleRule] = [
         "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
     ModuleRule(
         "ClusterBackup", level: 6,
-        ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient", "ClusterTools"]),
+        [
+            "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
+            "ClusterTools",
+        ]),
     ModuleRule(
         "ClusterExport", level: 6,
         [

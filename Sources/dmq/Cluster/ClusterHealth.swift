@@ -111,8 +111,8 @@ struct ClusterHealth {
             case .lostRecords(let count):
                 add(
                     problem.isSevere,
-                    "\(name) has lost \(counted(count, "record")), committed or possibly committed, that a new "
-                        + "leader lacked; the broker's log names the partitions")
+                    "\(name) has lost \(counted(count, "record")), committed or possibly committed, that a "
+                        + "new leader lacked; the broker's log names the partitions")
             case .offline:
                 add(problem.isSevere, "\(name) is offline: \(directory.fault.map { "\($0)" } ?? "")")
             case .full(let free):
