@@ -146,6 +146,9 @@ let package = Package(
         // Level 3: the cluster's metadata.
         library("ClusterMetadata", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
 
+        // Level 3: placement, drain, health, lag and offset reset, as pure functions.
+        library("ClusterRules", ["Base", "Names", "RecordFormat"]),
+
         // Level 3: leaders, followers and in-sync replicas.
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
 
@@ -165,7 +168,7 @@ let package = Package(
             [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage", "Security",
                 "KafkaProtocol",
-                "ClusterMetadata", "RaftConsensus",
+                "ClusterMetadata", "ClusterRules", "RaftConsensus",
             ]),
 
         // Level 4: groups, committed offsets and transactions.
@@ -179,6 +182,24 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
+                "ClusterRules",
+            ]),
+
+        // Level 5: what the commands that manage a cluster share, and draining a broker.
+        library("ClusterTools", ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
+
+        // Level 6: backup and restore; export of metadata to SQLite.
+        library(
+            "ClusterBackup",
+            [
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
+                "ClusterTools",
+            ]),
+        library(
+            "ClusterExport",
+            [
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "ClusterRules",
+                "DMQClient", "ClusterTools", "CSQLite",
             ]),
 
         // Level 6: a node for the tests of other programs.
@@ -191,7 +212,7 @@ let package = Package(
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
                 "Transport",
                 "Security",
-                "Broker", "CMicrohttpd", "CConsole",
+                "ClusterRules", "Broker", "CMicrohttpd", "CConsole",
             ]),
 
         // Level 6: the generator of KafkaProtocol.
@@ -203,7 +224,8 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
                 "Security", "DMQClient", "Broker",
-                "AdminHTTP", "CSQLite",
+                "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
+                "ClusterExport",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
@@ -258,7 +280,12 @@ let package = Package(
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol",
                 "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds",
+                "ClusterRules",
             ]),
+        tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
+        tests(
+            "ClusterToolsTests",
+            ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests",
             ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"]),
@@ -276,7 +303,7 @@ let package = Package(
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
                 "DMQClient", "EmbeddedBroker",
             ]),
-        tests("AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "AdminHTTP"]),
+        tests("AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "ClusterRules", "AdminHTTP"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",
@@ -296,7 +323,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "SystemIO", "RecordFormat", "KafkaProtocol",
                 "LogStorage", "Settings", "dmq",
-                "dmq-dump-log", "dmq-bench", "DMQClient",
+                "dmq-dump-log", "dmq-bench", "DMQClient", "ClusterTools",
             ]),
         .testTarget(name: "TidyTests", swiftSettings: strict + [.unsafeFlags(["-O"])]),
     ],

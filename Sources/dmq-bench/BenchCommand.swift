@@ -2,6 +2,10 @@ internal import CommandLineKit
 
 /// What `dmq-bench` understands, but for what measures a cluster from outside.
 enum BenchCommand {
+    enum Action: String, CommandAction {
+        case storage, broker
+    }
+
     static let description = CommandDescription(
         name: "dmq-bench", summary: "Compares dmq with minimal C programs that do the same work.",
         subcommands: [StorageCommand.description, BrokerCommand.description],

@@ -1,4 +1,5 @@
 public import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 
 /// Adds partitions to topics. Each topic succeeds or fails independently.
@@ -107,7 +108,7 @@ public struct CreatePartitions: MutatingCommand {
             replicas = try NewPartition.checked(numbered, from: present, factor: factor, image)
         } else {
             try NewPartition.checkFactor(Int16(clamping: factor), placer, image, context.policy)
-            placer.beginTopic(topic.partitions)
+            placer.beginTopic(topic.partitions.map(\.replicas))
             replicas = (0..<added).map { _ in placer.place(factor) }
         }
         return replicas.enumerated().map { index, list in

@@ -1,5 +1,6 @@
 public import Base
 public import ClusterMetadata
+internal import ClusterRules
 internal import RecordFormat
 
 /// Plans the reassignments that raise topics to their intended replication factor. For example, a topic that
@@ -23,7 +24,7 @@ public enum ReplicaGrowth {
         var targets: [AlterPartitionReassignments.Target] = []
         for topic in image.topics.sortedByName {
             guard let factor = wanted(topic) else { continue }
-            placer.beginTopic(topic.partitions)
+            placer.beginTopic(topic.partitions.map(\.replicas))
             for (number, partition) in topic.partitions.enumerated() {
                 if targets.count == maximumCount { return targets }
                 if !partition.removingReplicas.isEmpty || partition.replicas.count >= factor { continue }

@@ -6,7 +6,6 @@ internal import TextFormats
 
 /// `dmq-bench topics`: measures who decides about a cluster's metadata, from outside.
 struct TopicsCommand {
-    static let name = "topics"
     static let description = CommandDescription(
         name: "dmq-bench topics",
         summary: "Measures how fast a cluster's controller creates topics and changes settings.",
