@@ -39,6 +39,7 @@ _SPECIAL = [
     Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind")),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
     Suite("BrokerTests", Load.WAITS),
+    Suite("ClusterToolsTests", Load.WAITS),
     Suite("SystemIOTests", Load.WAITS),
     Suite("TransportTests", Load.WAITS),
     Suite("KafkaProtocolTests", uses_python=True),
