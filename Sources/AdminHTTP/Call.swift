@@ -55,7 +55,14 @@ struct Call {
     func askOthers<Request: RequestMessage>(
         _ request: Request, version: Int16
     ) throws(RequestRefusal) -> PeerAnswers<Request.Response> {
-        guard let answers = try node().askOthers(request, version: version) else {
+        try askOthers(version: version) { _ in request }
+    }
+
+    /// The same with a request for each broker ID. Nil leaves that broker out.
+    func askOthers<Request: RequestMessage>(
+        version: Int16, _ request: @escaping @Sendable (Int32) -> Request?
+    ) throws(RequestRefusal) -> PeerAnswers<Request.Response> {
+        guard let answers = try node().askOthers(version: version, request) else {
             throw .unavailable("This node is stopping.", hint: "Ask another one.")
         }
         return answers

@@ -41,6 +41,21 @@ struct AgreementTests {
         await client.close()
     }
 
+    @Test("questions about other brokers cause no rejections at any broker")
+    func noRejections() throws {
+        let cluster = try ClusterProcesses(voters: [1])
+        for id in 2...3 { try cluster.join(id, knowing: [1]) }
+        try cluster.wait("all brokers are active", at: 1, "topic", "create", "t", "--replicas", "3") {
+            $0.status == 0
+        }
+        #expect((try ask(cluster.address(1), "overview")["directories"] as? [Any])?.count == 3)
+        #expect(try ask(cluster.address(1), "metadata/brokers/2/settings")["settings"] != nil)
+        for id in 2...3 {
+            let rejections = try ask(cluster.address(id), "rejections")["rejections"] as? [NSDictionary]
+            #expect(rejections == [], "broker \(id)")
+        }
+    }
+
     @Test("the log directory of another broker is full when less than its reserve is free")
     func fullDirectory() throws {
         let cluster = try ClusterProcesses(voters: [1])

@@ -87,19 +87,21 @@ enum OverviewEndpoints {
         return (directories, others.missing)
     }
 
-    /// `dmq.disk.reserve.bytes` of other brokers. All get the same request, and each describes itself.
+    /// `dmq.disk.reserve.bytes` of other brokers. A broker describes only its own settings.
     private static func reserves(of brokers: [Int32], _ call: Call) throws(RequestRefusal) -> [Int32: Int64] {
         if brokers.isEmpty { return [:] }
         let name = BrokerSettings.diskReserveBytes.descriptor.name
-        let request = DescribeConfigsRequest(
-            resources: brokers.map {
+        let others = try call.askOthers(version: 4) { broker -> DescribeConfigsRequest? in
+            guard brokers.contains(broker) else { return nil }
+            return DescribeConfigsRequest(resources: [
                 .init(
-                    resourceType: SettingEndpoints.brokerType, resourceName: "\($0)",
+                    resourceType: SettingEndpoints.brokerType, resourceName: "\(broker)",
                     configurationKeys: [name])
-            })
+            ])
+        }
         var reserves: [Int32: Int64] = [:]
-        for (broker, response) in try call.askOthers(request, version: 4).answers {
-            let value = response.results.first { $0.resourceName == "\(broker)" }?.configs.first?.value
+        for (broker, response) in others.answers {
+            let value = response.results.first?.configs.first?.value
             reserves[broker] = value.flatMap { Int64($0) }
         }
         return reserves

@@ -90,7 +90,8 @@ enum SettingEndpoints {
         // This node checks the caller's permission, which another broker cannot.
         let settings = try settings(brokerType, "\(own)", "settings of broker \(id)", call)
         if id == own { return write(settings) }
-        let others = try call.askOthers(request(brokerType, "\(id)"), version: 4)
+        let question = request(brokerType, "\(id)")
+        let others = try call.askOthers(version: 4) { $0 == id ? question : nil }
         guard let found = others.answers.first(where: { $0.broker == id })?.response.results.first else {
             if others.missing.contains(id) {
                 throw .unavailable("Broker \(id) does not answer.", hint: "Look whether it is running.")

@@ -39,11 +39,11 @@ extension BrokerNode {
         if !isSent { done(.noOtherLeader) }
     }
 
-    /// Sends the same request to all other brokers of the cluster, and waits for their answers. Not from a
-    /// lane.
+    /// Sends requests to the other brokers of the cluster, and waits for their answers. Not from a lane.
+    /// - Parameter request: the request for the broker with this ID; nil leaves that broker out.
     /// - Returns: nil if the node is stopping.
     public func askOthers<Request: RequestMessage>(
-        _ request: Request, version: Int16
+        version: Int16, _ request: @escaping @Sendable (Int32) -> Request?
     ) -> PeerAnswers<Request.Response>? {
         BlockingCall.wait { done in
             let isSent = lanes.first.perform { lane in
@@ -54,10 +54,12 @@ extension BrokerNode {
     }
 
     private static func askOthers<Request: RequestMessage>(
-        _ request: Request, version: Int16, on core: LaneCore,
+        _ request: (Int32) -> Request?, version: Int16, on core: LaneCore,
         _ done: @escaping (PeerAnswers<Request.Response>) -> Void
     ) {
-        let others = core.metadata.brokers.sorted.filter { $0.id != core.nodeID }
+        let others = core.metadata.brokers.sorted.filter { $0.id != core.nodeID }.compactMap { broker in
+            request(broker.id).map { (broker: broker, request: $0) }
+        }
         let gathering = GatheredAnswers<(Int32, Request.Response?)>(count: others.count) { found in
             var result = PeerAnswers<Request.Response>()
             for (id, response) in found {
@@ -69,7 +71,7 @@ extension BrokerNode {
             }
             done(result)
         }
-        for (number, broker) in others.enumerated() {
+        for (number, (broker, request)) in others.enumerated() {
             guard !broker.isFenced, let peer = core.peer(broker.id) else {
                 gathering.take((broker.id, nil), number)
                 continue
