@@ -226,7 +226,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if isCancelled || !parts[part].isWaiting { return }
         parts[part].isWaiting = false
         // Appended, and lost later.
-        if let error { parts[part].take(ProduceAnswer(error)) }
+        if let error { parts[part].take(ProduceAnswer(afterAppend: error, acks: terms.acks)) }
         finishOne()
     }
 

@@ -1,0 +1,105 @@
+import KafkaProtocol
+import LogStorage
+import NodeLinks
+import RecordFormat
+import SimulationKit
+import SystemIO
+import Testing
+
+@testable import Broker
+@testable import Replication
+
+/// A broker whose partition changes its leader. It also plays the broker that forwards records to it.
+private final class ChangingLeader {
+    let fixture: LaneFixture
+    let port: UInt16
+    let route: ForwardingRoute
+    /// Of the forwarded batches.
+    private(set) var answers: [ProduceAnswer] = []
+    private let partition = TopicPartition(topic: "events", partition: 0)
+
+    init() throws {
+        fixture = try LaneFixture()
+        port = try fixture.listen()
+        fixture.core.replicas.takeBrokerEpochs([2: 12])
+        route = ForwardingRoute(
+            fixture.core, to: PeerBroker(id: 1, address: NodeAddress(host: "127.0.0.1", port: port)))
+    }
+
+    /// After a gap in the epochs, another broker has led in between.
+    func elect(_ leader: Int32, epoch: Int32, inSync: [Int32]) {
+        fixture.core.replicas.apply(
+            PartitionAssignment(
+                partition: partition, topicID: TopicID(UniqueID(high: 7, low: 7)), leader: leader,
+                leaderEpoch: LeaderEpoch(epoch), partitionEpoch: epoch, replicas: [1, 2],
+                inSyncReplicas: inSync, minimumInSyncReplicas: 1, settings: LogConfiguration()), nodeID: 1)
+    }
+
+    var hasWaitingAppends: Bool { (try? fixture.core.leader(of: partition))?.hasWaitingAppends ?? false }
+
+    func logEndOffset() throws -> Int64 { try fixture.core.leader(of: partition).log.logEndOffset.rawValue }
+
+    func forward(_ batch: BufferSlice) {
+        let records = ForwardedRecords(
+            partition: partition, records: batch, acks: .all, transactionalID: "", version: 12,
+            milliseconds: 30_000)
+        route.send(records) { [weak self] in self?.answers.append($0) }
+    }
+
+    /// Gives the route time for several attempts.
+    func passTime() { for _ in 0..<10 { fixture.advance(milliseconds: 1) } }
+}
+
+@Suite("Records whose partition changes its leader")
+struct EndedLeadershipTests {
+    @Test("with acks=1, records that stay in the log are not refused with NOT_LEADER_OR_FOLLOWER")
+    func queuedWrite() throws {
+        let broker = try ChangingLeader()
+        broker.elect(1, epoch: 0, inSync: [1])
+        broker.fixture.settle()
+        let lane = broker.fixture.core.lane
+        let endTurn = lane.turnEnded
+        defer { lane.turnEnded = endTurn }
+        // The metadata arrive in the same turn as the request, before the write.
+        lane.turnEnded = {
+            if broker.hasWaitingAppends { broker.elect(1, epoch: 2, inSync: [1]) }
+            endTurn()
+        }
+        let client = try BrokerClient(port: broker.port)
+        try client.send(BrokerClient.produce("events", [(0, TestBatches.batch())], acks: 1), version: 9)
+        broker.fixture.settle()
+        let response = try client.receive(ProduceRequest.self, version: 9)
+        #expect(response.responses.flatMap(\.partitionResponses).map(\.errorCode) == [.requestTimedOut])
+        #expect(try broker.logEndOffset() == 1)
+    }
+
+    @Test("forwarded records wait in their order until the new leader knows of its election")
+    func earlyForwarding() throws {
+        let broker = try ChangingLeader()
+        broker.elect(2, epoch: 0, inSync: [1, 2])
+        for count in [1, 2, 3] { broker.forward(TestBatches.batch(count: count)) }
+        broker.passTime()
+        #expect(broker.answers.isEmpty)
+        broker.elect(1, epoch: 1, inSync: [1])
+        broker.passTime()
+        #expect(broker.answers.map(\.baseOffset.rawValue) == [0, 1, 3])
+    }
+
+    @Test(
+        "forwarded records that are refused after the append are repeated only with a producer ID",
+        arguments: [false, true])
+    func lateRefusal(isIdempotent: Bool) throws {
+        let broker = try ChangingLeader()
+        broker.elect(1, epoch: 0, inSync: [1, 2])
+        broker.forward(
+            isIdempotent
+                ? TestBatches.batch(producerID: 5, producerEpoch: 0, sequence: 0) : TestBatches.batch())
+        broker.passTime()
+        try #require(broker.hasWaitingAppends)
+        broker.elect(1, epoch: 2, inSync: [1])
+        broker.passTime()
+        let expected: ErrorCode = isIdempotent ? .none : .notLeaderOrFollower
+        #expect(broker.answers.map(\.error) == [expected])
+        #expect(try broker.logEndOffset() == 1)
+    }
+}
