@@ -110,6 +110,21 @@ struct TruncationTests {
         }
     }
 
+    @Test("a member with a consumer of its own commits the leader epoch of the last record")
+    func memberEpochs() async throws {
+        let broker = try broker()
+        try await withClient(of: broker) { client in
+            let member = GroupMember(client, GroupConsumerConfiguration(groupID: "g", topics: ["t"]))
+            _ = try await member.join(topics: ["t"])
+            let consumer = try Consumer(client)
+            consumer.assign([partition: .earliest])
+            _ = try await read(consumer.records, until: "c")
+            try await member.commit([partition: Offset(3)], readBy: consumer)
+            #expect(broker.state.withLock { $0.group.epochs[partition] } == LeaderEpoch(0))
+            await member.leave()
+        }
+    }
+
     @Test("a committed epoch that the metadata never reaches is ignored, and resets nothing")
     func foreignEpoch() async throws {
         let broker = try broker()

@@ -10,7 +10,7 @@ internal import Transport
 ///     var assigned = try await member.join(topics: ["events"])
 ///     while true {
 ///         if member.mustJoin() {
-///             try await member.commit(positions)
+///             try await member.commit(positions, readBy: consumer)
 ///             assigned = try await member.join(topics: ["events"])
 ///         }
 ///         ...
@@ -314,9 +314,20 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
     /// Commits offsets: for each partition the offset of the next record to read. If the member has lost its
     /// partitions in the meantime, nothing is committed, and `mustJoin` returns true.
     public func commit(_ offsets: [TopicPartition: Offset]) async throws(ClientError) {
+        try await commit(groupOffsets: offsets.mapValues { GroupOffset(offset: $0) })
+    }
+
+    /// Commits offsets with the leader epochs of the records before them, so that the partition's next reader
+    /// can detect a truncation (KIP-320). Call it before `consumer` gets another assignment.
+    public func commit(
+        _ offsets: [TopicPartition: Offset], readBy consumer: Consumer
+    ) async throws(ClientError) {
+        try await commit(groupOffsets: consumer.commits(offsets))
+    }
+
+    private func commit(groupOffsets: [TopicPartition: GroupOffset]) async throws(ClientError) {
         do throws(ClientError) {
-            try await GroupOffsets(client, self, configuration).commit(
-                offsets.mapValues { GroupOffset(offset: $0) })
+            try await GroupOffsets(client, self, configuration).commit(groupOffsets)
         } catch {
             if error.code == .rebalanceInProgress { return requestRebalance() }
             guard let loss = error.code.flatMap({ PartitionLoss($0) }) else { throw error }

@@ -48,6 +48,7 @@ final class GroupConsumeRun {
                 let end = try await readAssignment(stop, &unavailable)
                 try await commit()
                 if end == .done { break }
+                consumer.assign([:])
             }
             await member.leave()
             unavailable.complain()
@@ -89,10 +90,7 @@ final class GroupConsumeRun {
         var watch = TopicWatch(options.topics, client, Set(known))
         var reporter = OutageReporter()
         while !stop.isRequested && !printer.isDone && range?.isDone != true {
-            if member.mustJoin() {
-                consumer.assign([:])
-                return .rebalance
-            }
+            if member.mustJoin() { return .rebalance }
             if let records = try await consumer.fetch(milliseconds: ConsumeRun.waitMilliseconds) {
                 let end = range.map { $0.ends[records.partition] ?? .zero } ?? Offset(.max)
                 let position = try printer.print(records, before: end)
@@ -116,6 +114,6 @@ final class GroupConsumeRun {
         if positions.isEmpty { return }
         let offsets = positions
         positions = [:]
-        try await member.commit(offsets)
+        try await member.commit(offsets, readBy: consumer)
     }
 }
