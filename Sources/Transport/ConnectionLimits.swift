@@ -22,6 +22,8 @@ public final class ConnectionLimits: Sendable {
         public var exemptListeners: Set<String> = []
         /// Addresses to which no limit applies.
         public var exemptAddresses: Set<HostAddress> = []
+        /// Addresses of other nodes, which are treated as if they came in at an exempt listener.
+        public var nodeAddresses: Set<HostAddress> = []
 
         public init(
             total: Int = .max, perAddress: Int = .max, overrides: [HostAddress: Int] = [:]
@@ -33,6 +35,7 @@ public final class ConnectionLimits: Sendable {
 
         func isExemptFromNodeLimits(_ host: HostAddress, at listener: String) -> Bool {
             exemptListeners.contains(listener) || exemptAddresses.contains(host)
+                || nodeAddresses.contains(host)
         }
 
         func limit(for host: HostAddress) -> Int {
@@ -70,7 +73,9 @@ public final class ConnectionLimits: Sendable {
     /// Counts a connection from `host`.
     /// - Parameter now: nanoseconds of the monotonic clock.
     /// - Returns: why it may not be, and then it is not counted.
-    func admit(_ host: HostAddress, at listener: String, now: UInt64) -> RefusalReason? {
+    func admit(
+        _ host: HostAddress, at listener: String, now: UInt64, isInTotal: Bool = true
+    ) -> RefusalReason? {
         state.withLock { state in
             if let rate = state.settings.rate(for: host) {
                 if state.arrivalsByHost[host] == nil,
@@ -81,13 +86,14 @@ public final class ConnectionLimits: Sendable {
                 let isTaken = state.arrivalsByHost[host, default: ArrivalRate()].take(rate, now: now)
                 if !isTaken { return .tooFastFromAddress }
             }
-            if state.total >= state.settings.total, !state.settings.isExemptFromNodeLimits(host, at: listener)
+            if isInTotal, state.total >= state.settings.total,
+                !state.settings.isExemptFromNodeLimits(host, at: listener)
             {
                 return .tooManyConnections
             }
             let known = state.byHost[host] ?? 0
             if known >= state.settings.limit(for: host) { return .tooManyFromAddress }
-            state.total += 1
+            if isInTotal { state.total += 1 }
             state.byHost[host] = known + 1
             return nil
         }
@@ -104,9 +110,12 @@ public final class ConnectionLimits: Sendable {
         }
     }
 
-    func release(_ host: HostAddress) {
+    /// Takes an admitted connection out of the node's total. It still counts for its address.
+    func removeFromTotal() { state.withLock { $0.total -= 1 } }
+
+    func release(_ host: HostAddress, isInTotal: Bool = true) {
         state.withLock { state in
-            state.total -= 1
+            if isInTotal { state.total -= 1 }
             guard let known = state.byHost[host] else { return }
             state.byHost[host] = known > 1 ? known - 1 : nil
         }

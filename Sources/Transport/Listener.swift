@@ -161,7 +161,10 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
     /// Gives a connection to a lane, if there may be one more.
     func take(_ socket: Socket) {
         let host = socket.socketAddress.host
-        if let reason = limits.admit(host, at: name, now: lane.now) {
+        // Connections within the process serve HTTP, which has its own limit. In the total they would let
+        // REST clients keep health probes out.
+        let isInTotal = !socket.isPaired
+        if let reason = limits.admit(host, at: name, now: lane.now, isInTotal: isInTotal) {
             lane.counters.countRefusal(reason)
             logRefusal(socket.socketAddress, reason)
             return
@@ -171,7 +174,7 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
         if side.lane === lane {
             side.begin(socket)
         } else if !side.lane.submit({ side.begin(socket) }) {
-            side.forget(host)
+            side.forget(host, isInTotal: isInTotal)
         }
     }
 
@@ -233,6 +236,8 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     private let log: Logger
     private let makeHandler: @Sendable (Lane) -> any FrameHandler
     private var handler: (any FrameHandler)?
+    /// Connections that the HTTP interface has adopted. Those with TLS stay open here to relay its bytes.
+    private var adopted: Set<ObjectIdentifier> = []
 
     init(
         _ lane: Lane, _ configuration: ListenerConfiguration, _ limits: ConnectionLimits, _ log: Logger,
@@ -259,9 +264,9 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     }
 
     /// A connection that was counted is gone.
-    func forget(_ host: HostAddress) {
+    func forget(_ host: HostAddress, isInTotal: Bool) {
         lane.connectionLoadChanged(by: -1)
-        limits.release(host)
+        limits.release(host, isInTotal: isInTotal)
     }
 
     private func knownHandler() -> any FrameHandler {
@@ -280,12 +285,16 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
 
     func adoptHTTP(_ connection: Connection) -> Bool {
         guard let http = configuration.http, let socket = connection.socketForHTTP() else { return false }
+        if !connection.isWithinProcess, adopted.insert(ObjectIdentifier(connection)).inserted {
+            limits.removeFromTotal()
+        }
         http.adopt(socket, listener: configuration.name)
         return true
     }
 
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool) {
-        forget(connection.peer.host)
+        let isAdopted = adopted.remove(ObjectIdentifier(connection)) != nil
+        forget(connection.peer.host, isInTotal: !isAdopted && !connection.isWithinProcess)
         log.log(
             .debug, "connection closed",
             [

@@ -91,7 +91,8 @@ final class BrokerProcess {
     ) throws -> (Process, String) {
         let process = Programs.process(
             Programs.built("dmq"),
-            ["server", "--listen", address, "--data-dir", directories]
+            ["server", "--data-dir", directories]
+                + (settings.contains { $0.hasPrefix("listeners=") } ? [] : ["--listen", address])
                 + settings.flatMap { ["--set", $0] })
         let output = Pipe()
         process.standardOutput = output

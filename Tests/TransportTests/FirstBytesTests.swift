@@ -127,9 +127,10 @@ struct FirstBytesTests {
     }
 
     @Test(
-        "A connection within the process is one like all others", arguments: NetworkChoice.backEnds)
+        "A connection within the process is like others, but not in the node's total",
+        arguments: NetworkChoice.backEnds)
     func withinTheProcess(_ backend: NetworkChoice) throws {
-        let server = try HandTurnedServer(backend, limits: ConnectionLimits.Settings(total: 1))
+        let server = try HandTurnedServer(backend, limits: ConnectionLimits.Settings(total: 0, perAddress: 1))
         let local = SocketAddress(.ipv4Loopback, port: 9)
         let peer = try SocketAddress(#require(HostAddress("192.0.2.7")), port: 7)
         let ends = try Socket.pair(local: local, peer: peer)
@@ -150,10 +151,10 @@ struct FirstBytesTests {
                 return client.received.count == before + 4 + count
             }
         }
-        // It is counted: no more than one are allowed here.
+        // It counts for its address, which may have only one.
         let second = try Socket.pair(local: local, peer: peer)
         server.listener.take(second.nonBlocking)
-        try server.turn { server.lane.counters.refused(.tooManyConnections) == 1 }
+        try server.turn { server.lane.counters.refused(.tooManyFromAddress) == 1 }
         ends.blocking.disconnect()
         try server.turn { server.lane.connections.count == 0 }
         #expect(server.listener.limits.count == 0)

@@ -12,6 +12,15 @@ extension BrokerConfiguration {
             listeners.filter { $0.isController || ($0.name == interBrokerListener && !isShared) }.map(\.name))
     }
 
+    /// The addresses of the voters on other machines, if nodes come in at a listener that clients can fill.
+    /// At this machine's addresses, nodes cannot be told from local clients.
+    private func addressesOfOtherVoters(_ addresses: (String) -> [HostAddress]) -> Set<HostAddress> {
+        guard let interBrokerListener, !listenersOfNodes.contains(interBrokerListener) else { return [] }
+        let own = voters.filter { $0.nodeID == nodeID }.flatMap { addresses($0.address.host) }
+        let all = voters.flatMap { addresses($0.address.host) }
+        return Set(all.filter { !$0.isLoopback }).subtracting(own)
+    }
+
     /// The limits that follow from settings and from quotas of addresses.
     /// - Parameters:
     ///   - current: the node's settings, including those that are stored in the cluster.
@@ -29,6 +38,10 @@ extension BrokerConfiguration {
         }
         let rate = current[BrokerSettings.maximumConnectionRate]
         if rate < Int(Int32.max) { result.rate = Double(rate) }
+        // Without a limit no names are looked up.
+        if result.total < Int(Int32.max) || result.rate != nil {
+            result.nodeAddresses = addressesOfOtherVoters(addresses)
+        }
         for (entity, values) in quotas.all {
             guard let part = entity.part(ClientQuotaEntity.address),
                 let rate = values["connection_creation_rate"]

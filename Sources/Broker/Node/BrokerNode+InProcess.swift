@@ -62,7 +62,7 @@ extension BrokerNode {
     }
 
     /// Connects to this node without the network. Requests are handled, limited and counted like those of
-    /// network clients.
+    /// network clients, but the connection does not count towards `max.connections`.
     ///
     /// - Parameters:
     ///   - name: the listener that the connection counts as one of; the first where there is none of it.
