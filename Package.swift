@@ -124,7 +124,7 @@ let package = Package(
             ]),
 
         // Level 1: JSON, properties files, sizes, durations and times as text; requests to web servers.
-        library("TextFormats", ["Base"]),
+        library("TextFormats", ["Base", "Names"]),
         library("WebClient", ["CCurl"]),
 
         // Level 2: settings, command lines, and the messages of OpenTelemetry.

@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// Reads the fields of a JSON object in the body of a request.
 struct BodyReader {
-    private let fields: [String: JSONValue]
+    private let fields: NameDictionary<JSONValue>
     /// What error messages call it.
     private let place: String
 

@@ -83,7 +83,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
             broker: broker, api: .metadata, subject: "topic \(name)", code: code, message: message)
     }
 
-    private static func isPossibleName(_ name: String) -> Bool {
+    static func isPossibleName(_ name: String) -> Bool {
         let isKnown = { (byte: UInt8) in
             switch byte {
             case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),

@@ -1,4 +1,5 @@
 internal import Base
+public import Names
 
 /// JSON (RFC 8259) read into memory, for small files and for requests. Nesting deeper than `maximumDepth` and
 /// objects with a key twice are refused. A byte order mark is skipped, and UTF-16 converted.
@@ -10,7 +11,8 @@ public enum JSONValue: Equatable, Sendable {
     case number(Double)
     case text(String)
     case array([JSONValue])
-    case object([String: JSONValue])
+    /// Keys are compared by their bytes: they can be names, such as those of record headers.
+    case object(NameDictionary<JSONValue>)
 
     /// So that hostile input cannot use up the stack.
     public static let maximumDepth = 8
@@ -131,7 +133,7 @@ public enum JSONValue: Equatable, Sendable {
 
         private mutating func object(depth: Int) -> JSONValue? {
             position += 1
-            var fields: [String: JSONValue] = [:]
+            var fields: NameDictionary<JSONValue> = [:]
             if take(UInt8(ascii: "}")) { return .object(fields) }
             repeat {
                 skipSpace()

@@ -35,6 +35,13 @@ struct JSONValueTests {
         #expect(Self.parse(text) == nil)
     }
 
+    @Test("Keys that are equivalent in Unicode but differ in their bytes are two keys")
+    func equivalentKeys() {
+        let both = Self.parse(#"{"K":1,"\u212A":2}"#)
+        #expect(both?["K"] == .integer(1) && both?["\u{212A}"] == .integer(2))
+        #expect(Self.parse(#"{"\u212A":2}"#)?["K"] == nil)
+    }
+
     @Test("Bytes that are not UTF-8 are refused")
     func notText() {
         #expect(JSONValue(parsing: [0x22, 0xFF, 0x22]) == nil)

@@ -1,12 +1,15 @@
+import Base
 import ClusterMetadata
 import Foundation
 import KafkaProtocol
+import RaftController
 import RecordFormat
 import Security
 import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import Replication
 
 /// Names that differ in their bytes, but that the standard library takes for equal.
 @Suite("Equivalent spellings of names")
@@ -70,6 +73,29 @@ struct EquivalentNameTests {
         node = try start(directory, takesSnapshots: takesSnapshots)
         client = try node.client()
         try check([[1], [2]], "after a restart")
+    }
+
+    @Test("racks with equivalent names are two racks, for placing replicas and for choosing the nearest")
+    func racks() throws {
+        let racks: [Int32: String] = [1: Self.plain, 2: Self.plain, 3: Self.twin]
+        var image = MetadataImage()
+        for (id, rack) in racks {
+            try image.apply(.registerBroker(RegisterBrokerRecord(brokerID: id, rack: rack, fenced: false)))
+        }
+        var generator = SeededGenerator(seed: 1)
+        var placer = ReplicaPlacer(
+            [1, 2, 3].compactMap { image.brokers[$0] }, holding: image.topics, &generator)
+        for _ in 0..<6 {
+            let replicas = placer.place(2)
+            #expect(replicas.contains(3))
+        }
+        let followers = ([2, 3] as [Int32]).map {
+            FollowerStatus(nodeID: $0, isInSync: true, logEndOffset: .zero, logStartOffset: .zero, lag: .zero)
+        }
+        let nearest = [Self.plain, Self.twin].map { rack in
+            ReplicaSelector.nearest(to: rack, from: .zero, followers) { racks[$0] }
+        }
+        #expect(nearest == [2, 3])
     }
 
     @Test("no request reaches a topic by an equivalent name")

@@ -1,3 +1,4 @@
+import ClusterMetadata
 import KafkaProtocol
 import RecordFormat
 import Security
@@ -18,6 +19,7 @@ struct NamedThing: Sendable {
         ("resource of an ACL", entry(.literal) { ($0, "User:a") }),
         ("prefix of an ACL", entry(.prefixed) { ($0, "User:b") }),
         ("principal of an ACL", entry(.literal) { ("any", "User:\($0)") }), ("key", key), ("lease", lease),
+        ("rack", rack),
     ]
 
     /// Added to numbers that are stored as time-outs or iterations.
@@ -119,6 +121,26 @@ struct NamedThing: Sendable {
             return try client.ask(request, version: 3).resources.flatMap(\.aCLs)
                 .compactMap { Int($0.host.suffix(1)) }
         }
+    }
+
+    /// The number is the last digit of the ID of a broker in the rack. It stays fenced, and has no host.
+    private static let rack = NamedThing { client, name, number in
+        var request = BrokerRegistrationRequest(
+            brokerID: Int32(10 + number),
+            clusterID: try client.ask(DescribeClusterRequest(), version: 0).clusterID)
+        request.incarnationID = UniqueID(high: 2, low: UInt64(number))
+        request.listeners = [.init(name: "PLAINTEXT", host: "", port: 1)]
+        request.logDirs = [DirectoryID(UniqueID(high: 3, low: UInt64(number)))]
+        request.features = ClusterFeature.supported.map {
+            .init(
+                name: $0.key, minSupportedVersion: $0.value.lowerBound,
+                maxSupportedVersion: $0.value.upperBound)
+        }
+        request.rack = name
+        _ = try client.ask(request, version: 4)
+    } read: { client, name in
+        try client.ask(DescribeClusterRequest(includeFencedBrokers: true), version: 2).brokers
+            .filter { $0.rack?.utf8.elementsEqual(name.utf8) == true }.map { Int($0.brokerID) - 10 }
     }
 
     static let key = NamedThing { client, name, number in

@@ -29,6 +29,19 @@ struct BrokerAdminTests {
         }
     }
 
+    @Test("the failure of a name that only looks like a topic's neither hides nor borrows its result")
+    func lookalikes() async throws {
+        try await BrokerUnderTest.embedded { client, _ in
+            let (admin, names) = (Admin(client), ["\u{212A}YC", "KYC"])
+            await #expect(throws: ClientError.self) {
+                try await admin.createTopics(names.map { NewTopic($0) })
+            }
+            try await BrokerUnderTest.createTopic("KYC", partitions: 1, client)
+            await #expect(throws: ClientError.self) { try await admin.deleteTopics(names) }
+            #expect(try await admin.describeTopics(names)["KYC"]?.get().partitions.count == 1)
+        }
+    }
+
     @Test("a static member that has stopped can be removed")
     func staticMember() async throws {
         try await BrokerUnderTest.run { client, prefix in

@@ -41,7 +41,7 @@ let moduleRules: [ModuleRule] = [
         "SystemIO", level: 1, ["Base", "CLiburing", "CLinux", "COpenSSL", "CShims"],
         system: ["Glibc", "Synchronization"]),
     ModuleRule("RecordFormat", level: 1, ["Base", "Names", "CLZ4", "CZstd", "CSnappy", "CZlib", "CShims"]),
-    ModuleRule("TextFormats", level: 1, ["Base"]),
+    ModuleRule("TextFormats", level: 1, ["Base", "Names"]),
     ModuleRule("WebClient", level: 1, ["CCurl"]),
     ModuleRule("CommandLineKit", level: 2, ["Base", "TextFormats"]),
     ModuleRule("OpenTelemetry", level: 2, ["RecordFormat"]),

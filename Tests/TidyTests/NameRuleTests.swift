@@ -39,7 +39,7 @@ private let otherKeys: [String: [String]] = [
     ],
     "words of the program itself": [
         "RaftController/Commands/GrowReplicas.swift", "Broker/Partitions/ReplicaSelector.swift",
-        "AdminHTTP/BodyReader.swift", "AdminHTTP/ConsolePages.swift", "dmq/Export/ClusterRows.swift",
+        "AdminHTTP/ConsolePages.swift", "dmq/Export/ClusterRows.swift",
         "dmq/Export/SQLiteDatabase.swift", "dmq/ProduceCommand.swift",
     ],
     "topics that exist, whose names are ASCII": [

@@ -93,6 +93,7 @@ public struct Admin: Sendable {
     public func createTopics(
         _ topics: [NewTopic], onlyValidates: Bool = false
     ) async throws(ClientError) -> [String: Result<CreatedTopic, ClientError>] {
+        try LookalikeTopics(among: topics.map(\.name)).refuse()
         let needsDefaults = topics.contains {
             $0.assignment == nil && ($0.partitions == nil || $0.replicationFactor == nil)
         }
@@ -167,6 +168,7 @@ public struct Admin: Sendable {
     public func deleteTopics(
         _ names: [String]
     ) async throws(ClientError) -> [String: Result<TopicID, ClientError>] {
+        try LookalikeTopics(among: names).refuse()
         let request = DeleteTopicsRequest(
             topicNames: names, topics: names.map { DeleteTopicsRequest.DeleteTopicState(name: $0) },
             timeoutMilliseconds: milliseconds)
@@ -218,8 +220,10 @@ public struct Admin: Sendable {
     public func describeTopics(
         _ names: [String]? = nil
     ) async throws(ClientError) -> [String: Result<TopicDescription, ClientError>] {
+        // Not refused: the leader of a group asks for the topics of all members, and one must not stop it.
+        let lookalikes = LookalikeTopics(among: names ?? [])
         let request = MetadataRequest(
-            topics: names?.map { MetadataRequest.MetadataRequestTopic(name: $0) },
+            topics: names?.filter { !lookalikes.contains($0) }.map { .init(name: $0) },
             allowAutoTopicCreation: false)
         let versions = 4...MetadataRequest.versions.upperBound
         return try await ask(request, to: .any, versions: versions) { response, broker in
