@@ -7,6 +7,8 @@ internal import Synchronization
 public final class PosixFile: File {
     /// Whether sendfile has refused this file, so that it is read and sent instead.
     let refusesSendfile = Atomic(false)
+    /// The result of `device`; 0 before its first use.
+    private let knownDevice = Atomic<UInt64>(0)
     public let path: String
     private let owned: OwnedDescriptor
     /// Whether the descriptor may be written. The kernel answers EBADF to a write on a read-only descriptor,
@@ -23,6 +25,14 @@ public final class PosixFile: File {
     public var descriptor: Int32 { owned.rawValue }
 
     public func byteCount() throws(IOError) -> Int64 { Int64(try status().st_size) }
+
+    /// The number of the device that holds the file; 0 if the kernel does not tell.
+    var device: UInt64 {
+        if knownDevice.load(ordering: .relaxed) == 0, let found = try? status().st_dev {
+            knownDevice.store(UInt64(found), ordering: .relaxed)
+        }
+        return knownDevice.load(ordering: .relaxed)
+    }
 
     private func status() throws(IOError) -> stat {
         var result = stat()

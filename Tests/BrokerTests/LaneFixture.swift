@@ -26,19 +26,23 @@ final class LaneFixture {
     private var lanes: BrokerLanes?
     private var listener: Transport.Listener?
 
-    init(_ settings: [(key: String, value: String)] = []) throws {
+    init(_ settings: [(key: String, value: String)] = [], directories: [String] = ["/data"]) throws {
         let fixed = [(key: "listeners", value: "PLAINTEXT://127.0.0.1:0"), (key: "node.id", value: "1")]
         let values = try SettingValues.starting(file: nil, commandLine: fixed + settings).values
-        let configuration = try BrokerConfiguration(values, directoryPaths: ["/data"], coreCount: 1)
+        let configuration = try BrokerConfiguration(values, directoryPaths: directories, coreCount: 1)
         let logger = sink.logger()
         copier = ReplicaCopier(timeSource: clock)
         group = try LaneGroup(LaneSettings(laneCount: 1), timeSource: clock, log: logger)
         disk = SimulatedDisk(clock: clock)
         let fileSystem = disk.mount()
-        try fileSystem.createDirectory("/data")
+        for path in directories { try fileSystem.createDirectory(path) }
+        var idCount: UInt64 = 0
         let store = try LogStore(
             configuration.logStore, fileSystem: fileSystem, timeSource: clock, logger: logger,
-            newID: { UniqueID(high: 1, low: 1) })
+            newID: {
+                idCount += 1
+                return UniqueID(high: idCount, low: 1)
+            })
         let queue = SimulatedAppendQueue(fileSystem, seed: 1, pace: .immediate)
         logLane = LogLane(queue: queue, timeSource: clock, seed: 1)
         let logs = LogManager(store: store, lane: logLane)

@@ -6,9 +6,10 @@ internal import Replication
 internal import Settings
 internal import SystemIO
 
-/// Moves replicas of one lane between log directories, one after the other (KIP-113). The bytes are read on a
-/// thread of the node, as fast as `replica.alter.log.dirs.io.max.bytes.per.second` allows, and appended to
-/// the copy on the lane, a piece at a time.
+/// Moves replicas of one lane between log directories (KIP-113): one at a time from each directory, so that a
+/// slow disk delays only the moves from it. The bytes are read on a thread of the node, as fast as
+/// `replica.alter.log.dirs.io.max.bytes.per.second` allows, and appended to the copy on the lane, a piece at
+/// a time.
 final class ReplicaMover: @unchecked Sendable {
     // @unchecked: touched on the lane only, but for what never changes.
 
@@ -16,9 +17,18 @@ final class ReplicaMover: @unchecked Sendable {
     private let copier: ReplicaCopier
     /// Called when the log of a partition is in use in its new directory.
     var moved: (TopicPartition) -> Void = { _ in }
-    /// Bounded by the partitions of the lane. `LogManager` knows the targets, and forgets them with a log.
-    private var waiting: [TopicPartition] = []
-    private var current: LogMove?
+    /// At most one for each log directory.
+    private var sources: [Source] = []
+
+    /// The moves out of one log directory.
+    private final class Source {
+        let directory: LogDirectory
+        /// Bounded by the lane's partitions. `LogManager` knows the targets, and forgets them with a log.
+        var waiting: [TopicPartition] = []
+        var current: LogMove?
+
+        init(_ directory: LogDirectory) { self.directory = directory }
+    }
 
     /// Of one piece: what the lane writes in one turn.
     private static let pieceByteCount = 1 << 20
@@ -37,6 +47,8 @@ final class ReplicaMover: @unchecked Sendable {
             target.directory.failure == nil
         else { return .kafkaStorageError }
         guard let log = core.logs[partition] else { return .replicaNotAvailable }
+        // Where the move in progress is given up, the next one begins.
+        defer { beginNext() }
         if log.directory === target.directory {
             forget(partition)
             return .none
@@ -52,28 +64,38 @@ final class ReplicaMover: @unchecked Sendable {
             fail(partition, error)
             return .kafkaStorageError
         }
-        waiting.append(partition)
-        beginNext()
+        source(log.directory).waiting.append(partition)
         return .none
+    }
+
+    private func source(_ directory: LogDirectory) -> Source {
+        if let known = sources.first(where: { $0.directory === directory }) { return known }
+        let made = Source(directory)
+        sources.append(made)
+        return made
     }
 
     /// Ends a move that is not wanted any more.
     private func forget(_ partition: TopicPartition) {
-        waiting.removeAll { $0 == partition }
         core.logs.cancelMove(of: partition)
-        if current?.partition == partition { current = nil }
+        for source in sources {
+            source.waiting.removeAll { $0 == partition }
+            if source.current?.partition == partition { source.current = nil }
+        }
     }
 
-    private func beginNext() {
-        while current == nil, !waiting.isEmpty {
-            let partition = waiting.removeFirst()
+    private func beginNext() { for source in sources { beginNext(from: source) } }
+
+    private func beginNext(from source: Source) {
+        while source.current == nil, !source.waiting.isEmpty {
+            let partition = source.waiting.removeFirst()
             guard let directory = core.logs.announcedTarget(of: partition),
                 let target = core.logs.store.opened(directory)
             else { continue }
             let (high, low) = SystemRandom.identifier()
             do throws(LogError) {
                 let move = try core.logs.beginMove(of: partition, to: target, id: (high, low))
-                current = move
+                source.current = move
                 copyNext(move)
             } catch {
                 fail(partition, error)
@@ -87,7 +109,7 @@ final class ReplicaMover: @unchecked Sendable {
         do throws(LogError) {
             if try move.isNearEnd(maximumByteCount: Self.pieceByteCount) { return try finish(move) }
             guard let slice = try move.nextSlice(maximumByteCount: Self.pieceByteCount) else { return }
-            let isSent = copier.read(slice) { [self] result in
+            let isSent = copier.read(slice, in: move.source.directory.path) { [self] result in
                 core.lane.perform { [self] in take(result, of: move) }
             }
             if !isSent { abandon(move) }
@@ -118,7 +140,7 @@ final class ReplicaMover: @unchecked Sendable {
 
     /// Goes on with the next.
     private func abandon(_ move: LogMove) {
-        if current === move { current = nil }
+        for source in sources where source.current === move { source.current = nil }
         beginNext()
     }
 
@@ -130,20 +152,18 @@ final class ReplicaMover: @unchecked Sendable {
     }
 }
 
-/// The thread that reads what is copied between log directories. Any thread.
+/// The threads that read what is copied between log directories, one for each of them. Any thread.
 final class ReplicaCopier: Sendable {
-    private let workers: WorkerThreads
+    private let workers = SerialWorkers<String>(name: "dmq-copier")
     private let throttle: DiskThrottle
     private let pause: Pause
     private let isEnding = Locked(false)
 
-    private let submit: @Sendable (@escaping @Sendable () -> Void) -> Bool
+    private let submit: (@Sendable (@escaping @Sendable () -> Void) -> Bool)?
 
     /// - Parameter submit: runs a read in place of the thread, for simulations; false when it will not.
     init(timeSource: any TimeSource, submit: (@Sendable (@escaping @Sendable () -> Void) -> Bool)? = nil) {
-        let workers = WorkerThreads(limit: 1, name: "dmq-copier")
-        self.workers = workers
-        self.submit = submit ?? { work in (try? workers.submit(work)) ?? false }
+        self.submit = submit
         let pause = Pause()
         throttle = DiskThrottle(
             bytesPerSecond: nil, timeSource: timeSource, wait: { pause.wait(nanoseconds: $0) })
@@ -158,12 +178,13 @@ final class ReplicaCopier: Sendable {
     /// In bytes a second; nil: without limit.
     var rate: Double? { throttle.bytesPerSecond }
 
-    /// Reads a slice, and hands it on from the thread.
+    /// Reads a slice, and hands it on from the thread of its log directory.
     /// - Returns: false when the node stops.
     func read(
-        _ slice: LogSlice, _ done: @escaping @Sendable (Result<BufferSlice, LogError>) -> Void
+        _ slice: LogSlice, in directoryPath: String,
+        _ done: @escaping @Sendable (Result<BufferSlice, LogError>) -> Void
     ) -> Bool {
-        submit { [throttle, isEnding] in
+        let work: @Sendable () -> Void = { [throttle, isEnding] in
             throttle.admit(slice.byteCount, unless: { isEnding.withLock { $0 } })
             do throws(LogError) {
                 done(.success(try LogMove.bytes(of: slice)))
@@ -171,6 +192,7 @@ final class ReplicaCopier: Sendable {
                 done(.failure(error))
             }
         }
+        return submit?(work) ?? workers.submit(for: directoryPath, work)
     }
 
     func stop() {

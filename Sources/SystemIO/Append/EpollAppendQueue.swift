@@ -21,7 +21,7 @@ public final class EpollAppendQueue: AppendQueue {
     private let threads: SyncThreads
     private let clock = SystemClock()
 
-    /// - Parameter syncThreads: syncs that go on side by side; a sync holds a thread while the disk works.
+    /// - Parameter syncThreads: syncs that go on side by side on each device; each holds a thread.
     /// - Throws: when the process has no descriptors left.
     public init(syncThreads: Int = 8) throws(IOError) {
         event = try EventDescriptor()
@@ -62,7 +62,7 @@ public final class EpollAppendQueue: AppendQueue {
     private func startSync(_ index: Int) {
         guard let file = requests.places[index].file else { return }
         do {
-            try threads.add(SyncThreads.Job(descriptor: file.descriptor, index: index))
+            try threads.add(SyncThreads.Job(descriptor: file.descriptor, device: file.device, index: index))
             syncsUnderWay += 1
         } catch {
             invariantFailed("no thread can be started to sync files: \(error)")

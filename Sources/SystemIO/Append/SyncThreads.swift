@@ -3,13 +3,15 @@ internal import Glibc
 
 /// A small pool of threads that call fdatasync for one `EpollAppendQueue`.
 ///
-/// They are started with the first sync, so that a lane that never syncs has none, and end with `stop`.
+/// They are started with the first sync, so that a lane that never syncs has none, and end with `stop`. Each
+/// device has its own queue and its own share of the threads, so a slow disk delays no sync of another.
 final class SyncThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held, but for `threads`,
     // which only the owner of the queue touches.
 
     struct Job {
         let descriptor: Int32
+        let device: UInt64
         /// The request's subscript in its queue.
         let index: Int
     }
@@ -19,18 +21,32 @@ final class SyncThreads: @unchecked Sendable {
         let error: Errno?
     }
 
+    private struct Device {
+        let number: UInt64
+        var jobs = Backlog<Job>()
+        /// Threads that are syncing a file of this device.
+        var busyCount = 0
+    }
+
     private let monitor = Monitor()
-    private var jobs = Backlog<Job>()
+    /// At most one for each log directory.
+    private var devices: [Device] = []
     private var outcomes = Backlog<Outcome>()
     private var isStopping = false
     private let event: EventDescriptor
     private var threads: [JoinableThread] = []
     private let limit: Int
+    private let sync: @Sendable (Job) -> Errno?
 
     /// - Parameters:
-    ///   - limit: the number of threads; syncs of different files go on side by side up to that number.
+    ///   - limit: the number of threads for each device.
     ///   - event: signalled when there are outcomes to take.
-    init(limit: Int, event: EventDescriptor) {
+    ///   - sync: does a job, and returns its error.
+    init(
+        limit: Int, event: EventDescriptor,
+        sync: @escaping @Sendable (Job) -> Errno? = { SyncThreads.syncData($0) }
+    ) {
+        self.sync = sync
         self.limit = max(limit, 1)
         self.event = event
     }
@@ -38,15 +54,19 @@ final class SyncThreads: @unchecked Sendable {
     /// Queues a sync. The descriptor must stay open until its outcome is taken.
     /// - Throws: when there is no thread at all and none can be started.
     func add(_ job: Job) throws(IOError) {
-        if threads.isEmpty { try startThreads() }
-        monitor.locked {
-            jobs.append(job)
+        if threads.isEmpty { try startThreads(upTo: limit) }
+        let newDeviceCount: Int? = monitor.locked {
+            let known = devices.firstIndex { $0.number == job.device }
+            if known == nil { devices.append(Device(number: job.device)) }
+            devices[known ?? devices.count - 1].jobs.append(job)
             monitor.wakeOne()
+            return known == nil ? devices.count : nil
         }
+        if let newDeviceCount { try startThreads(upTo: limit * newDeviceCount) }
     }
 
-    private func startThreads() throws(IOError) {
-        while threads.count < limit {
+    private func startThreads(upTo count: Int) throws(IOError) {
+        while threads.count < count {
             do {
                 let thread = try PosixThread(name: "dmq-sync") { [self] in work() }
                 threads.append(JoinableThread(thread))
@@ -58,15 +78,20 @@ final class SyncThreads: @unchecked Sendable {
         }
     }
 
+    static func syncData(_ job: Job) -> Errno? {
+        do throws(IOError) {
+            _ = try SystemCall.run(.sync, "") { fdatasync(job.descriptor) }
+            return nil
+        } catch {
+            return error.errno
+        }
+    }
+
     private func work() {
-        while let job = nextJob() {
-            var failure: Errno?
-            do throws(IOError) {
-                _ = try SystemCall.run(.sync, "") { fdatasync(job.descriptor) }
-            } catch {
-                failure = error.errno
-            }
+        while let (job, deviceIndex) = nextJob() {
+            let failure = sync(job)
             let isFirst = monitor.locked {
+                devices[deviceIndex].busyCount -= 1
                 outcomes.append(Outcome(index: job.index, error: failure))
                 return outcomes.count == 1
             }
@@ -74,12 +99,19 @@ final class SyncThreads: @unchecked Sendable {
         }
     }
 
-    private func nextJob() -> Job? {
-        monitor.locked {
-            while jobs.isEmpty && !isStopping {
+    /// Waits for a job of a device that has not used up its share of the threads.
+    private func nextJob() -> (job: Job, deviceIndex: Int)? {
+        monitor.locked { () -> (job: Job, deviceIndex: Int)? in
+            while !isStopping {
+                if let index = devices.firstIndex(where: { !$0.jobs.isEmpty && $0.busyCount < limit }),
+                    let job = devices[index].jobs.removeFirst()
+                {
+                    devices[index].busyCount += 1
+                    return (job, index)
+                }
                 monitor.wait()
             }
-            return isStopping ? nil : jobs.removeFirst()
+            return nil
         }
     }
 
