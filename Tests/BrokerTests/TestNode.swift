@@ -30,11 +30,13 @@ final class TestNode {
     private var isStopped = false
 
     /// - Parameters:
+    ///   - file: the content of a properties file. Its keys are left out of the command line.
     ///   - directories: the log directories; nil: one in `directory`.
     ///   - disk: holds the log directories in place of real files.
     ///   - timeSource: nil: `clock`.
     init(
         lanes: Int = 1, _ settings: [(key: String, value: String)] = [],
+        file: [(key: String, value: String)] = [],
         in directory: TemporaryDirectory? = nil, directories: [String]? = nil,
         disk: SimulatedDisk? = nil, timeSource: (any TimeSource)? = nil,
         gaveUp: @escaping @Sendable () -> Void = {}
@@ -48,8 +50,10 @@ final class TestNode {
             // The clock stands still, so a delayed sync would never begin.
             ("dmq.sync.delay.ms", "0"),
         ]
+        let commandLine = fixed.map { (key: $0.0, value: $0.1) } + settings
         let values = try SettingValues.starting(
-            file: nil, commandLine: fixed.map { (key: $0.0, value: $0.1) } + settings
+            file: file.isEmpty ? nil : try Self.properties(file, in: self.directory),
+            commandLine: commandLine.filter { entry in !file.contains { $0.key == entry.key } }
         ).values
         node = try BrokerNode(
             try BrokerConfiguration(
@@ -60,6 +64,16 @@ final class TestNode {
             },
             gaveUp: gaveUp)
         try node.start()
+    }
+
+    /// Writes a properties file, and reads it as `dmq server --config` does.
+    private static func properties(
+        _ entries: [(key: String, value: String)], in directory: TemporaryDirectory
+    ) throws -> [UInt8] {
+        let path = directory.path + "/server.properties"
+        let text = entries.map { "\($0.key)=\($0.value)\n" }.joined()
+        try text.write(toFile: path, atomically: false, encoding: .utf8)
+        return try WholeFile.read(path, maximumByteCount: 1 << 20)
     }
 
     deinit { stop() }

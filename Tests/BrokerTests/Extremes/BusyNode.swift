@@ -48,17 +48,18 @@ final class BusyNode {
     /// Where broker 2 listens, and never answers.
     private let peer: Socket
     private let disk = SimulatedDisk(seed: 1)
-    private let settings: [(key: String, value: String)]
+    /// The content of its properties file.
+    private let file: [(key: String, value: String)]
     /// By the index of the listener.
     private var connections: [Int: (socket: Socket, client: BrokerClient)] = [:]
     /// They stay open, so that their requests meet the clock.
     private var unanswered: [BrokerClient] = []
     private var nameCount = 0
 
-    init(_ settings: [(key: String, value: String)] = []) throws {
-        self.settings = Self.fixed + settings
+    init(file: [(key: String, value: String)] = []) throws {
+        self.file = file
         peer = try Socket.listen()
-        test = try TestNode(self.settings, directories: ["/data"], disk: disk)
+        test = try TestNode(Self.fixed, file: file, directories: ["/data"], disk: disk)
     }
 
     deinit { stop() }
@@ -70,7 +71,7 @@ final class BusyNode {
 
     func restart() throws {
         stop()
-        test = try TestNode(settings, directories: ["/data"], disk: disk)
+        test = try TestNode(Self.fixed, file: file, directories: ["/data"], disk: disk)
     }
 
     /// A name that has not been used.

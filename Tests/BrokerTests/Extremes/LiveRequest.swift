@@ -38,6 +38,28 @@ struct LiveRequest {
         return request
     }
 
+    /// Broker 2 has the first batch, so the leader compares their logs and takes its progress.
+    private static func followerFetch(_ node: BusyNode, _ version: Int16) -> FetchRequest {
+        var request = fetch("shared", node.sharedID, replica: 2, version)
+        request.topics[0].partitions[0].fetchOffset = Offset(2)
+        request.topics[0].partitions[0].logStartOffset = .zero
+        request.topics[0].partitions[0].currentLeaderEpoch = LeaderEpoch(0)
+        if version >= 12 { request.topics[0].partitions[0].lastFetchedEpoch = LeaderEpoch(0) }
+        if version >= 15 { request.replicaState.replicaEpoch = node.peerEpoch }
+        return request
+    }
+
+    /// Begins a session with a request, and returns the next request of that session.
+    private static func inSession(_ first: FetchRequest, _ node: BusyNode, _ version: Int16) throws
+        -> FetchRequest
+    {
+        var request = first
+        request.sessionEpoch = 0
+        request.sessionID = try node.succeed(request, version: version).sessionID
+        request.sessionEpoch = request.sessionID == 0 ? 0 : 1
+        return request
+    }
+
     private static var records: [LiveRequest] {
         [
             LiveRequest(from: 3) { node, _ in
@@ -49,17 +71,11 @@ struct LiveRequest {
                 fetch("events", node.eventsID, replica: -1, version)
             },
             LiveRequest("in a session", from: 15) { node, version in
-                var request = fetch("events", node.eventsID, replica: -1, version)
-                request.sessionEpoch = 0
-                request.sessionID = try node.succeed(request, version: version).sessionID
-                request.sessionEpoch = request.sessionID == 0 ? 0 : 1
-                return request
+                try inSession(fetch("events", node.eventsID, replica: -1, version), node, version)
             },
-            LiveRequest("of a follower", from: 15, isAccepted: false) { node, version in
-                var request = fetch("shared", node.sharedID, replica: 2, version)
-                request.topics[0].partitions[0].currentLeaderEpoch = LeaderEpoch(0)
-                if version >= 15 { request.replicaState.replicaEpoch = node.peerEpoch }
-                return request
+            LiveRequest("of a follower") { node, version in followerFetch(node, version) },
+            LiveRequest("of a follower in a session", from: 15) { node, version in
+                try inSession(followerFetch(node, version), node, version)
             },
         ]
     }

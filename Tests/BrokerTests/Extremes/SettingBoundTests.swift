@@ -8,7 +8,7 @@ import Testing
 /// useless, and it may be refused; it must not end the process.
 @Suite("Settings at their bounds")
 struct SettingBoundTests {
-    @Test("no bound of a numeric setting ends a node that starts with it")
+    @Test("no bound of a numeric setting ends a node that has it in its properties file")
     func atStart() async throws { try await Walk.settingsAtStart.run() }
 
     @Test("no bound of a setting or quota that is changed at run time ends the node, then or after a restart")
@@ -52,8 +52,14 @@ struct SettingBoundTests {
             bounds(of: setting).map { value in
                 Walk.Step(name: "\(setting.name)=\(value)") {
                     try setting.check(value)
-                    // Some values conflict with the defaults of other settings.
-                    guard let node = try? BusyNode([(setting.name, value)]) else {
+                    let node: BusyNode
+                    do {
+                        node = try BusyNode(file: [(setting.name, value)])
+                    } catch {
+                        // Some values conflict with other settings. The file's reader must accept them all.
+                        for case .inFile(_, let reason) in (error as? SettingErrors)?.errors ?? [] {
+                            throw reason
+                        }
                         return Walk.note("refused")
                     }
                     node.expectsAnswers = false
