@@ -131,6 +131,19 @@ import Testing
         #expect(changes(node).count { $0.contains("offsetsOf=kept") } == 2)
     }
 
+    @Test("The audit line of OffsetDelete names the topics, unlike that of a deleted group")
+    func deletedOffsets() throws {
+        let node = try auditedNode()
+        let client = try node.client()
+        try client.metadata(["kept"])
+        try changeGroups(client)
+        func namesTopic(_ key: APIKey) -> [Bool] {
+            changes(node).filter { $0.contains("request=\"\(key) v") }.map { $0.contains("offsetsOf=kept") }
+        }
+        #expect(namesTopic(.offsetDelete) == [true])
+        #expect(namesTopic(.deleteGroups) == [false])
+    }
+
     // MARK: Changes that succeed
 
     private func handler(_ name: String) throws -> String {

@@ -5,14 +5,41 @@ import Testing
 @Suite("The REST interface of a cluster of three nodes")
 struct ClusterRESTTests {
     /// Status and body of an answer.
-    private func ask(_ cluster: ClusterProcesses, _ id: Int, _ path: String) throws -> (Int, NSDictionary) {
+    private func ask(
+        _ cluster: ClusterProcesses, _ id: Int, _ path: String, method: String = "GET"
+    ) throws -> (Int, NSDictionary) {
         let found = try Programs.run(
             URL(fileURLWithPath: "/usr/bin/curl"),
-            ["-s", "-m", "20", "-w", "\n%{http_code}", "http://\(cluster.address(id))/api/v1/\(path)"])
+            ["-s", "-m", "20", "-w", "\n%{http_code}", "-X", method]
+                + ["http://\(cluster.address(id))/api/v1/\(path)"])
         let status = try #require(found.lines.last.flatMap { Int($0) }, "\(found.text) \(found.errors)")
         let body = found.lines.dropLast().joined(separator: "\n")
         let object = try? JSONSerialization.jsonObject(with: Data(body.utf8))
         return (status, object as? NSDictionary ?? [:])
+    }
+
+    @Test("needs Describe on the cluster for the status of a quorum without a leader")
+    func leaderlessQuorum() throws {
+        let cluster = try ClusterProcesses(voters: [1, 2]) { _ in
+            [
+                "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "allow.everyone.if.no.acl.found=true",
+            ]
+        }
+        try cluster.wait("two brokers are there", at: 1, "broker", "list") {
+            $0.text.components(separatedBy: "online").count == 3
+        }
+        #expect(try cluster.dmq("acl", "add", "ANONYMOUS", "all", "cluster", at: 1).status == 0)
+        #expect(try ask(cluster, 1, "raft/status").0 == 200)
+        try cluster.dmq("acl", "add", "ANONYMOUS", "describe", "cluster", "--deny", at: 1)
+        try #require(try (0..<1_000).contains { _ in try ask(cluster, 1, "raft/status").0 == 403 })
+        cluster.stop(2)
+        let isLeaderless = try (0..<5_000).contains { _ in
+            let refusal = try ask(cluster, 1, "metadata/topics/t?forward=false", method: "DELETE").1
+            return "\(refusal)".contains("No controller is known")
+        }
+        try #require(isLeaderless)
+        #expect(try ask(cluster, 1, "raft/status").0 == 403)
     }
 
     @Test("has what other nodes have acknowledged, where that is asked for, and the groups of all brokers")

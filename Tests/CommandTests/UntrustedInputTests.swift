@@ -34,6 +34,19 @@ struct UntrustedInputTests {
         #expect(checked.status == 0, "\(checked.text) \(checked.errors)")
     }
 
+    @Test("a password is the first line of a pipe, whose end is not waited for")
+    func openPipe() throws {
+        let broker = try BrokerProcess()
+        // The shell keeps the pipe open for writing.
+        let added = try shell(
+            """
+            cd \(broker.directory.path) && mkfifo pipe && exec 3<>pipe && echo wonder >&3 &&
+            timeout -s KILL 30 "$0" user add alice --password-file pipe
+            """, broker)
+        #expect(added.status == 0, "\(added.errors)")
+        #expect(try broker.dmq("user", "list").text.contains("alice"))
+    }
+
     @Test("endless input is refused at the limit")
     func endless() throws {
         let broker = try BrokerProcess()

@@ -247,6 +247,23 @@ struct ReplicaFetcherTests {
     }
 
     @Test(
+        "records are not lost if a compacted leader has them, but no batch of their epoch",
+        arguments: [false, true])
+    func compactedEpoch(isCompacted: Bool) throws {
+        let follower = try FollowerFixture()
+        let log = try follower.follow(epoch: 5).log
+        var settings = log.configuration
+        if isCompacted { settings.cleanupPolicy = .compact }
+        log.updateConfiguration(settings)
+        follower.answer(try follower.poll(), follower.records(3, at: 0, epoch: 1))
+        follower.answer(try follower.poll(), follower.records(3, at: 3, epoch: 2), highWatermark: 6)
+        let diverging = DivergingEpoch(epoch: LeaderEpoch(1), endOffset: Offset(6))
+        follower.answer(try follower.poll(), .diverging(diverging))
+        #expect(log.logEndOffset == Offset(3))
+        #expect(follower.fixture.manager.lostRecords.count == (isCompacted ? 0 : 3))
+    }
+
+    @Test(
         "after a crash, records above the last checkpoint count as lost if the leader was elected unchecked",
         arguments: [(false, 12, 3), (false, 10, 0), (true, 12, 0)] as [(Bool, Int64, Int64)])
     func possiblyLost(_ tracksEligibleLeaders: Bool, _ leaderBrokerEpoch: Int64, _ lost: Int64) throws {
