@@ -42,8 +42,8 @@ final class BusyNode {
     private static let longMilliseconds: Int64 = 60_000
 
     private(set) var test: TestNode
-    /// Of `events`, which has one replica, and of `shared`, which broker 2 follows.
-    private(set) var (eventsID, sharedID) = (TopicID.none, TopicID.none)
+    /// Of `events`, which has one replica.
+    private(set) var eventsID = TopicID.none
     private(set) var peerEpoch: Int64 = 0
     /// Where broker 2 listens, and never answers.
     private let peer: Socket
@@ -164,7 +164,7 @@ final class BusyNode {
             { self.eventsID = try self.create("events") },
             { _ = try self.ask(MetadataRequest(topics: [.init(name: "automatic")])) },
             { try self.registerPeer() },
-            { self.sharedID = try self.create("shared", on: [1, 2]) },
+            { _ = try self.create("shared", on: [1, 2]) },
             { try self.produce("events") }, { try self.produce("shared") },
         ]
         for step in steps {

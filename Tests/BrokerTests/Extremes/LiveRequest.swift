@@ -38,14 +38,18 @@ struct LiveRequest {
         return request
     }
 
-    /// Broker 2 has the first batch, so the leader compares their logs and takes its progress.
-    private static func followerFetch(_ node: BusyNode, _ version: Int16) -> FetchRequest {
-        var request = fetch("shared", node.sharedID, replica: 2, version)
+    /// Broker 2 has the first batch, so the leader compares their logs and takes its progress. Versions
+    /// before 15 have no broker epoch and are refused. The topic is new: once a leader has seen the greatest
+    /// broker epoch, it refuses all later fetches of that follower before it looks at their other fields.
+    private static func followerFetch(_ node: BusyNode, _ version: Int16) throws -> FetchRequest {
+        let topic = node.newName()
+        var request = fetch(topic, try node.create(topic, on: [1, 2]), replica: 2, version)
+        try node.produce(topic)
         request.topics[0].partitions[0].fetchOffset = Offset(2)
         request.topics[0].partitions[0].logStartOffset = .zero
         request.topics[0].partitions[0].currentLeaderEpoch = LeaderEpoch(0)
-        if version >= 12 { request.topics[0].partitions[0].lastFetchedEpoch = LeaderEpoch(0) }
-        if version >= 15 { request.replicaState.replicaEpoch = node.peerEpoch }
+        request.topics[0].partitions[0].lastFetchedEpoch = LeaderEpoch(0)
+        request.replicaState.replicaEpoch = node.peerEpoch
         return request
     }
 
@@ -73,7 +77,7 @@ struct LiveRequest {
             LiveRequest("in a session", from: 15) { node, version in
                 try inSession(fetch("events", node.eventsID, replica: -1, version), node, version)
             },
-            LiveRequest("of a follower") { node, version in followerFetch(node, version) },
+            LiveRequest("of a follower", from: 15) { node, version in try followerFetch(node, version) },
             LiveRequest("of a follower in a session", from: 15) { node, version in
                 try inSession(followerFetch(node, version), node, version)
             },
