@@ -30,16 +30,17 @@ struct ClusterRESTTests {
             $0.text.components(separatedBy: "online").count == 3
         }
         #expect(try cluster.dmq("acl", "add", "ANONYMOUS", "all", "cluster", at: 1).status == 0)
-        #expect(try ask(cluster, 1, "raft/status").0 == 200)
+        // A leader that resigns knows no leader from then on. A follower returns to the old one in between.
+        let leader = try #require(try ask(cluster, 1, "raft/status").1["leaderId"] as? Int)
         try cluster.dmq("acl", "add", "ANONYMOUS", "describe", "cluster", "--deny", at: 1)
-        try #require(try (0..<1_000).contains { _ in try ask(cluster, 1, "raft/status").0 == 403 })
-        cluster.stop(2)
+        try #require(try (0..<1_000).contains { _ in try ask(cluster, leader, "raft/status").0 == 403 })
+        cluster.stop(3 - leader)
         let isLeaderless = try (0..<5_000).contains { _ in
-            let refusal = try ask(cluster, 1, "metadata/topics/t?forward=false", method: "DELETE").1
+            let refusal = try ask(cluster, leader, "metadata/topics/t?forward=false", method: "DELETE").1
             return "\(refusal)".contains("No controller is known")
         }
         try #require(isLeaderless)
-        #expect(try ask(cluster, 1, "raft/status").0 == 403)
+        #expect(try ask(cluster, leader, "raft/status").0 == 403)
     }
 
     @Test("has what other nodes have acknowledged, where that is asked for, and the groups of all brokers")
