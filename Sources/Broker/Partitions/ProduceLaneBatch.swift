@@ -243,7 +243,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if produce.isCancelled || !parts[part].isWaiting { return }
         parts[part].isWaiting = false
         // The append succeeded, but syncing or replicating it has failed.
-        if let error { parts[part].take(ProduceAnswer(error)) }
+        if let error { parts[part].take(ProduceAnswer(afterAppend: error, acks: produce.options.acks)) }
         finishOne()
     }
 

@@ -42,23 +42,24 @@ final class BusyNode {
     private static let longMilliseconds: Int64 = 60_000
 
     private(set) var test: TestNode
-    /// Of `events`, which has one replica, and of `shared`, which broker 2 follows.
-    private(set) var (eventsID, sharedID) = (TopicID.none, TopicID.none)
+    /// Of `events`, which has one replica.
+    private(set) var eventsID = TopicID.none
     private(set) var peerEpoch: Int64 = 0
     /// Where broker 2 listens, and never answers.
     private let peer: Socket
     private let disk = SimulatedDisk(seed: 1)
-    private let settings: [(key: String, value: String)]
+    /// The content of its properties file.
+    private let file: [(key: String, value: String)]
     /// By the index of the listener.
     private var connections: [Int: (socket: Socket, client: BrokerClient)] = [:]
     /// They stay open, so that their requests meet the clock.
     private var unanswered: [BrokerClient] = []
     private var nameCount = 0
 
-    init(_ settings: [(key: String, value: String)] = []) throws {
-        self.settings = Self.fixed + settings
+    init(file: [(key: String, value: String)] = []) throws {
+        self.file = file
         peer = try Socket.listen()
-        test = try TestNode(self.settings, directories: ["/data"], disk: disk)
+        test = try TestNode(Self.fixed, file: file, directories: ["/data"], disk: disk)
     }
 
     deinit { stop() }
@@ -70,7 +71,7 @@ final class BusyNode {
 
     func restart() throws {
         stop()
-        test = try TestNode(settings, directories: ["/data"], disk: disk)
+        test = try TestNode(Self.fixed, file: file, directories: ["/data"], disk: disk)
     }
 
     /// A name that has not been used.
@@ -163,7 +164,7 @@ final class BusyNode {
             { self.eventsID = try self.create("events") },
             { _ = try self.ask(MetadataRequest(topics: [.init(name: "automatic")])) },
             { try self.registerPeer() },
-            { self.sharedID = try self.create("shared", on: [1, 2]) },
+            { _ = try self.create("shared", on: [1, 2]) },
             { try self.produce("events") }, { try self.produce("shared") },
         ]
         for step in steps {
