@@ -93,6 +93,18 @@ func executableFaults(_ files: [ProjectFile]) -> [Fault] {
     }
 }
 
+/// Python programs that ruff and mypy would not find.
+func hiddenPythonFaults(_ files: [ProjectFile]) -> [Fault] {
+    let olderThanTheLinters = [
+        "tools/bench-client", "tools/cross-check-messages", "tools/cross-check-records",
+    ]
+    return files.filter { file in
+        file.lines.first.map { $0.hasPrefix("#!") && $0.holds("python") } == true
+            && !file.path.hasSuffix(".py")
+            && !olderThanTheLinters.contains(file.path)
+    }.map { Fault(path: $0.path, line: 1, message: "put the code into a .py file, which the linters check") }
+}
+
 /// Additional package manifests. The package manager would silently prefer one that is named for its version.
 func manifestFaults(_ files: [ProjectFile]) -> [Fault] {
     let found = files.map(\.path).filter { path in
@@ -146,6 +158,13 @@ func decisionFaults(_ files: [ProjectFile]) -> [Fault] {
 
     @Test("scripts can be run, other files cannot")
     func executables() { expectNone(executableFaults(Repository.files)) }
+
+    @Test("new Python programs have names by which the linters find them")
+    func python() {
+        expectNone(hiddenPythonFaults(Repository.files))
+        let files = ["tools/a", "tools/b.py"].map { ProjectFile(path: $0, text: "#!/usr/bin/env python3") }
+        #expect(hiddenPythonFaults(files).map(\.path) == ["tools/a"])
+    }
 
     @Test("the repository has exactly one manifest, besides that of the examples")
     func manifests() { expectNone(manifestFaults(Repository.files)) }

@@ -104,7 +104,9 @@ class Run:
             self._require(["tools/install"])
         _side_by_side(check_and_install, lambda: make("build programs", with_tests=False))
         _side_by_side(test_system, lambda: make("build Swift tests", with_tests=True))
-        self._run_bundle(build.RELEASE, suites, swift_tests.list_tests(build.RELEASE.bundle))
+        tests = swift_tests.list_tests(build.RELEASE.bundle)
+        self._expect_matches([rf"^{suite.name}\." for suite in suites], tests)
+        self._run_bundle(build.RELEASE, suites, tests)
 
     def _test_swift(self, chosen: build.Build, without: str | None = None) -> None:
         patterns: list[str] = self._arguments.patterns
@@ -117,12 +119,15 @@ class Run:
         with self.report.phase("build"):
             if not chosen.make(self.report, [suite.name for suite in suites]):
                 return
-        tests = swift_tests.list_tests(chosen.bundle)
+        tests = [test for test in swift_tests.list_tests(chosen.bundle) if not without or without not in test]
+        patterns = patterns or [rf"^{suite.name}\." for suite in suites]
+        self._expect_matches(patterns, tests)
+        self._run_bundle(chosen, suites, [test for test in tests if re.search("|".join(patterns), test)])
+
+    def _expect_matches(self, patterns: Sequence[str], tests: Sequence[str]) -> None:
         for pattern in patterns:
             if not any(re.search(pattern, test) for test in tests):
                 self.report.add([Result(pattern, 0, ["no test has such an identifier"])])
-        tests = [test for test in tests if not patterns or any(re.search(each, test) for each in patterns)]
-        self._run_bundle(chosen, suites, [test for test in tests if without is None or without not in test])
 
     def _run_bundle(self, chosen: build.Build, suites: Sequence[Suite], tests: Sequence[str]) -> None:
         with self.report.phase("Swift tests"):

@@ -55,6 +55,10 @@ def run(
         status = process.wait(time_limit)
     except subprocess.TimeoutExpired:
         status = TIMED_OUT
+        # pytest starts brokers in groups of their own, and ends them if it gets the time.
+        _signal_group(process.pid, signal.SIGINT)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(30)
     finally:
         with _lock:
             # A test that crashes does not stop the brokers that it has started.

@@ -62,6 +62,9 @@ def suites_matching(pattern: str) -> list[Suite]:
     if word is None:
         return []
     suites = all_suites()
+    # An alternative to the first word may match anywhere.
+    if "|" in re.sub(r"\([^()]*\)", "", pattern[word.end() :]):
+        return suites
     named = [suite for suite in suites if suite.name in (word[0], word[0] + "Tests")]
     declaration = re.compile(rf"\b(?:struct|class|enum|func) {word[0]}")
     return named or [

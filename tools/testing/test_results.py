@@ -80,7 +80,9 @@ class ResultTests(unittest.TestCase):
         self.assertEqual(failed, [False, True, True, True, False])
 
     def test_a_pattern_selects_the_suite_that_has_its_tests(self):
-        for pattern in ("Coordinators", r"^CoordinatorsTests\.Group"):
+        for pattern in ("Coordinators", r"^CoordinatorsTests\.(Group|Offset)"):
             self.assertEqual([suite.name for suite in suites_matching(pattern)], ["CoordinatorsTests"])
         self.assertEqual([suite.name for suite in suites_matching("WordingTests/ratchet")], ["TidyTests"])
         self.assertEqual(suites_matching("NoSuchTests"), [])
+        for pattern in ("Base|Coordinators", "^(Base|Coordinators)Tests"):
+            self.assertIn(Suite("CoordinatorsTests"), suites_matching(pattern))
