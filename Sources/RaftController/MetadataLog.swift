@@ -26,7 +26,7 @@ public struct LoadedMetadata: Sendable {
 /// `__cluster_metadata-0`: the log that holds the cluster's metadata, with its snapshots. Owned by the
 /// controller's lane.
 public final class MetadataLog {
-    public static let topic = "__cluster_metadata"
+    @inlinable public static var topic: String { InternalTopic.clusterMetadata.name }
     public static let partition = TopicPartition(topic: topic, partition: 0)
 
     /// Settings of the log: nothing is deleted but what snapshots stand for, and each append is synced.

@@ -1,10 +1,11 @@
 import DMQClient
+import RecordFormat
 
 /// Tells that a list of groups or transactions is incomplete: while a coordinator is down, no other broker
 /// knows its groups.
 enum AbsentCoordinators {
-    static let ofGroups = "__consumer_offsets"
-    static let ofTransactions = "__transaction_state"
+    static let ofGroups = InternalTopic.consumerOffsets.name
+    static let ofTransactions = InternalTopic.transactionState.name
 
     /// - Parameters:
     ///   - topic: the topic with the state of the coordinators.

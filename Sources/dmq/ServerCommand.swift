@@ -75,15 +75,7 @@ enum ServerCommand {
                 logger.log(.info, "asking for the cluster's ID", [LogField("servers", names)])
                 configuration.newClusterID = try await ClusterIdentity.ask(servers, configuration)
             }
-            let configFile = command.textIfGiven("config")
-            guard let topic = settings[BrokerSettings.auditTopic] else {
-                return serve(configuration, settings, configFile: configFile, logger)
-            }
-            let audit = AuditTopic(topic: topic, nodeID: configuration.nodeID, logger)
-            configuration.auditSink = audit
-            return await onThread { [configuration] in
-                serve(configuration, settings, configFile: configFile, logger) { audit.begin($0) }
-            }
+            return serve(configuration, settings, configFile: command.textIfGiven("config"), logger)
         } catch let error as SettingErrors {
             Program.complain(about: error)
             return CommandLineError.exitStatus
@@ -91,27 +83,6 @@ enum ServerCommand {
             Program.complain(about: error)
             return 1
         }
-    }
-
-    /// Runs `body` on a thread of its own, so that tasks have theirs on a machine with one core too.
-    private static func onThread(_ body: @escaping @Sendable () -> Int32) async -> Int32 {
-        let status = Locked<Int32>(1)
-        let threads = WorkerThreads(limit: 1, name: "dmq-server")
-        await withCheckedContinuation { continuation in
-            do throws(IOError) {
-                let isTaken = try threads.submit {
-                    let result = body()
-                    status.withLock { $0 = result }
-                    continuation.resume()
-                }
-                if !isTaken { continuation.resume() }
-            } catch {
-                Program.complain(about: error)
-                continuation.resume()
-            }
-        }
-        threads.finish()
-        return status.withLock { $0 }
     }
 
     private static func event(of warning: SettingWarning) -> StaticString {
@@ -125,7 +96,7 @@ enum ServerCommand {
 
     private static func serve(
         _ configuration: BrokerConfiguration, _ settings: SettingValues, configFile: String?,
-        _ logger: Logger, serving: (BrokerNode) -> Void = { _ in }
+        _ logger: Logger
     ) -> Int32 {
         let stopSignals: StopSignalReader
         do {
@@ -160,7 +131,6 @@ enum ServerCommand {
         http?.begin(node)
         var signal = waitUntilServing(node, stopSignals, logger)
         if signal == nil {
-            serving(node)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
             // Recovery has freed its lists of all partitions.
             ProcessHeap.releaseFreePages()

@@ -5,6 +5,13 @@ import Testing
 
 @testable import Broker
 
+extension APITable {
+    /// The APIs of a node that runs all of its services.
+    static let served = core + NodeAssembly.services.flatMap { $0.apis }
+
+    static func api(_ key: Int16) -> ServedAPI? { served.first { $0.key.rawValue == key } }
+}
+
 /// What the API table declares. `AccessTests` has the answers to callers without permission.
 @Suite struct APITableTests {
     /// The permission for each API, as Kafka's documentation lists them. A new API needs a row.

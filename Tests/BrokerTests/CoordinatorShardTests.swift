@@ -7,7 +7,7 @@ import Testing
 
 /// A coordinator on a lane without a node.
 @Suite struct CoordinatorShardTests {
-    private static let partition = TopicPartition(topic: GroupPartition.offsetsTopic, partition: 3)
+    private static let partition = TopicPartition(topic: InternalTopic.consumerOffsets.name, partition: 3)
     private static let caller = GroupCaller(clientID: "test", clientHost: "/127.0.0.1", version: 8)
 
     private func shard(_ fixture: LaneFixture) -> CoordinatorShard<GroupMachine> {

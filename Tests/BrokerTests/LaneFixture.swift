@@ -87,6 +87,7 @@ final class LaneFixture {
                     controller: ControllerAccess(group.lanes), accessPolicy: core.configuration.accessPolicy,
                     quotaMeters: QuotaMeters(windowCount: 11, windowSeconds: 1), copier: copier,
                     workers: workers)))
+        lanes.host(NodeAssembly.services)
         // `settle` syncs what it has written, without the pauses of a lane that expects more.
         logLane.holdsSyncs = false
         if hasBegun { lanes.first.begin(MetadataImage()) }

@@ -2,6 +2,7 @@ import KafkaProtocol
 import RecordFormat
 import Settings
 import SimulationKit
+import SystemIO
 import Testing
 
 @testable import Broker
@@ -67,9 +68,12 @@ struct TelemetryTests {
     }
 
     @Test("The set share of the requests of clients is sampled")
+    // Swift 6.3 specializes `withValue` in release builds to code that crashes.
+    @_optimize(none)
     func sampling() throws {
         let node = try nodeWithCollector(sampleRatio: "0.25")
-        let lane = LaneTelemetry(try #require(node.node.telemetry), node.node.configuration.settings, seed: 1)
+        let telemetry = SystemRandom.$replacement.withValue({ 1 }) { TelemetryService(node.node.lanes.first) }
+        let lane = try #require(telemetry)
         let caller = Caller(host: node.node.listeners[0].address.host, clientID: "test")
         #expect((2400...2600).contains((0..<10_000).count { _ in lane.beginSpan(for: caller) != nil }))
     }

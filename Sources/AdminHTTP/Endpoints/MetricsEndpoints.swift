@@ -17,10 +17,10 @@ enum MetricsEndpoints {
         var page = MetricsPage()
         metrics.write(to: &page)
         write(call.server, &page)
-        if let audit = node.configuration.auditSink {
+        if let dropped = node.droppedAuditLineCount {
             page.write(
                 "dmq_audit_lines_dropped_total", .counter,
-                "lines of the audit log that dmq.audit.topic does not have", audit.droppedLineCount)
+                "lines of the audit log that dmq.audit.topic does not have", dropped)
         }
         return HTTPAnswer(
             status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: page.bytes)

@@ -52,7 +52,7 @@ enum RaftEndpoints {
         let response = try call.ask(
             DescribeQuorumRequest(topics: [
                 DescribeQuorumRequest.TopicData(
-                    topicName: "__cluster_metadata",
+                    topicName: InternalTopic.clusterMetadata.name,
                     partitions: [DescribeQuorumRequest.PartitionData(partitionIndex: 0)])
             ]), version: 1)
         try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the quorum")

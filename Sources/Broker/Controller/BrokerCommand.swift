@@ -127,6 +127,16 @@ extension CreateTopics: BrokerCommand {
                         replicationFactor: topic.replicationFactor, configuration: [:])))
         }
     }
+
+    /// Why a single topic does not exist after the command; nil also if another request has created it.
+    static func refusal(in result: Result<[TopicOutcome], CommandRefusal>) -> CommandRefusal? {
+        switch result {
+        case .failure(let refusal): return refusal
+        case .success(let outcomes):
+            guard case .failure(let refusal)? = outcomes.first?.result else { return nil }
+            return refusal.code == .topicAlreadyExists ? nil : refusal
+        }
+    }
 }
 
 extension AlterPartition: BrokerCommand {

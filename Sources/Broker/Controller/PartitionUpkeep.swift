@@ -1,5 +1,4 @@
 internal import Base
-internal import Coordinators
 internal import RaftController
 internal import Settings
 internal import Transport
@@ -58,19 +57,10 @@ final class PartitionUpkeep {
 
     /// - Parameter joined: a broker that has just become active.
     func growReplicas(joined: Int32? = nil) {
-        let command = GrowReplicas(
-            internalFactors: [
-                GroupPartition.offsetsTopic: factor(BrokerSettings.offsetsReplicationFactor),
-                GroupPartition.transactionsTopic: factor(BrokerSettings.transactionReplicationFactor),
-            ], joined: joined)
+        let command = InternalTopics.growReplicas(core.settings, joined: joined)
         seat.controller.submit(command) { [weak self] result in
             guard let self, case .success(let count) = result, count > 0 else { return }
             core.logger.log(.info, "replicas added", [LogField("partitions", count)])
         }
-    }
-
-    private func factor(_ setting: BrokerSetting<Int16>) -> Int {
-        let factor = Int(core.settings[setting])
-        return factor > 0 ? factor : GrowReplicas.usualFactor
     }
 }

@@ -3,6 +3,7 @@ internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
+internal import Replication
 
 /// The coordinators of one kind on a lane: one for each partition of their topic that the lane owns and this
 /// broker leads.
@@ -14,8 +15,8 @@ final class CoordinatorShards<Machine: CoordinatorMachine>: @unchecked Sendable 
     private var shards: [Int32: CoordinatorShard<Machine>] = [:]
 
     /// - Parameter make: creates the coordinator when this broker becomes the leader of a partition.
-    init(of topic: String, make: @escaping (TopicPartition) -> CoordinatorShard<Machine>) {
-        self.topic = topic
+    init(of topic: InternalTopic, make: @escaping (TopicPartition) -> CoordinatorShard<Machine>) {
+        self.topic = topic.name
         self.make = make
     }
 
@@ -25,16 +26,26 @@ final class CoordinatorShards<Machine: CoordinatorMachine>: @unchecked Sendable 
     /// Those that have read their logs, in any order.
     var activeMachines: [Machine] { shards.values.filter(\.isActive).map(\.machine) }
 
-    /// This broker leads a partition, of any topic.
-    func lead(_ partition: TopicPartition) {
+    /// Coordinators move with the leadership of their partitions. Changes of other topics are ignored.
+    func roleChanged(_ change: RoleChange) {
+        let partition = change.partition
         guard partition.topic == topic else { return }
+        switch change.coordinators {
+        case .none: break
+        case .start, .confirm: lead(partition)
+        case .restart:
+            resign(partition)
+            lead(partition)
+        case .stop: resign(partition)
+        }
+    }
+
+    private func lead(_ partition: TopicPartition) {
         if let shard = shards[partition.partition] { return shard.leadershipConfirmed() }
         shards[partition.partition] = make(partition)
     }
 
-    /// This broker no longer leads a partition, or the partition was deleted.
-    func remove(_ partition: TopicPartition) {
-        guard partition.topic == topic else { return }
+    private func resign(_ partition: TopicPartition) {
         shards.removeValue(forKey: partition.partition)?.end()
     }
 

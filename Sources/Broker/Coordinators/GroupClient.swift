@@ -7,7 +7,7 @@ struct GroupClient {
 
     /// The partition of `__consumer_offsets` that keeps a group; nil if the topic does not exist.
     func partition(of group: String) -> TopicPartition? {
-        broker.core.coordinatorPartition(of: group, topic: GroupPartition.offsetsTopic)
+        broker.core.coordinatorPartition(of: group, topic: InternalTopic.consumerOffsets.name)
     }
 
     /// - Parameter done: called once, on the asking lane; at once, or much later.
@@ -22,7 +22,7 @@ struct GroupClient {
         broker.ask(
             partition, lost: request.refusal(.notCoordinator),
             work: { owner, reply in
-                owner.groups.shards.submit(
+                owner.service(GroupService.self).shards.submit(
                     request, partition: partition.partition, needsName: request.needsName, reply: reply)
             }, done: done)
     }
@@ -30,7 +30,8 @@ struct GroupClient {
     /// Asks the coordinators of all partitions.
     func askAll(_ request: GroupRequest, done: @escaping ([GroupResponse]) -> Void) {
         broker.askAllPartitions(
-            of: GroupPartition.offsetsTopic, { partition, take in ask(partition, request, done: take) },
+            of: InternalTopic.consumerOffsets.name,
+            { partition, take in ask(partition, request, done: take) },
             done: done)
     }
 }

@@ -43,10 +43,11 @@ struct MarkerClient {
         reply: @escaping (ErrorCode) -> Void
     ) {
         switch partition.topic {
-        case GroupPartition.transactionsTopic: return reply(.invalidTopicException)
-        case GroupPartition.offsetsTopic:
+        case InternalTopic.transactionState.name: return reply(.invalidTopicException)
+        case InternalTopic.consumerOffsets.name:
             // The group coordinator writes it, as the marker makes pending offsets valid.
-            owner.groups.shards.submit(.endTransaction(end), partition: partition.partition) { response in
+            let groups = owner.service(GroupService.self)
+            groups.shards.submit(.endTransaction(end), partition: partition.partition) { response in
                 guard case .transactionEnded(let code) = response else { return }
                 // The caller has asked a partition, not a coordinator.
                 reply(code == .notCoordinator ? .notLeaderOrFollower : code)

@@ -12,7 +12,7 @@ struct TransactionClient {
 
     /// The partition of `__transaction_state` that keeps a transactional ID; nil if the topic does not exist.
     private func partition(of id: String) -> TopicPartition? {
-        core.coordinatorPartition(of: id, topic: GroupPartition.transactionsTopic)
+        core.coordinatorPartition(of: id, topic: InternalTopic.transactionState.name)
     }
 
     /// Asks the coordinator of a transactional ID on this broker, and supplies a producer ID if it needs one.
@@ -37,14 +37,15 @@ struct TransactionClient {
         broker.ask(
             partition, lost: request.refusal(.notCoordinator),
             work: { owner, reply in
-                owner.transactions.shards.submit(request, partition: partition.partition, reply: reply)
+                owner.service(TransactionService.self).shards.submit(
+                    request, partition: partition.partition, reply: reply)
             }, done: done)
     }
 
     /// Asks the coordinators of all partitions.
     func askAll(_ request: TransactionRequest, done: @escaping ([TransactionResponse]) -> Void) {
         broker.askAllPartitions(
-            of: GroupPartition.transactionsTopic,
+            of: InternalTopic.transactionState.name,
             { partition, take in ask(partition, request, done: take) }, done: done)
     }
 
@@ -120,20 +121,21 @@ struct TransactionClient {
             partition: partition, transactionalID: request.transactionalID,
             producer: CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch),
             sequence: .none, speech: speech)
-        owner.verifier.confirm(append, at: leader) { confirmation in
+        let verifier = owner.service(TransactionService.self).verifier
+        verifier.confirm(append, at: leader) { confirmation in
             switch confirmation {
             case .refused(let code):
                 // Clients retry a group coordinator on this code, and a partition on the other.
                 reply(request.refused(code == .notEnoughReplicas ? .coordinatorNotAvailable : code))
             case .confirmed(let requirement):
-                owner.groups.shards.submit(
+                owner.service(GroupService.self).shards.submit(
                     .transactionalCommit(request), partition: partition.partition, verifiedBy: requirement
                 ) { answer in
                     if case .transactionalCommit(let response) = answer { reply(response) }
                 }
             }
         }
-        owner.verifier.ask()
+        verifier.ask()
     }
 }
 

@@ -10,20 +10,8 @@ enum APIVersionsHandler {
         }
     ]
 
-    private static let listed = APITable.served.filter { !$0.traits.contains(.unlisted) }
-    private static let versions = entries(listed)
-    private static let versionsWithTelemetry = entries(listed + TelemetryHandlers.served)
-
-    private static func entries(_ apis: [ServedAPI]) -> [APIVersionsResponse.APIVersion] {
-        apis.map {
-            APIVersionsResponse.APIVersion(
-                apiKey: $0.key.rawValue, minVersion: $0.versions.lowerBound,
-                maxVersion: $0.versions.upperBound)
-        }
-        .sorted { $0.apiKey < $1.apiKey }
-    }
-
     private static func handle(_ request: APIVersionsRequest, _ context: RequestContext) {
+        let versions = context.broker.siblings.apis.listedVersions
         if context.version >= 3
             && (!isName(request.clientSoftwareName) || !isName(request.clientSoftwareVersion))
         {
@@ -32,7 +20,7 @@ enum APIVersionsHandler {
             }
             return context.respond(APIVersionsResponse(errorCode: .invalidRequest, apiKeys: versions))
         }
-        let hasCollector = context.broker.telemetry != nil
+        let hasCollector = context.broker.serviceIfRunning(TelemetryService.self) != nil
         if hasCollector, context.version >= 3, let state = context.connection.context as? ConnectionState {
             state.software = (request.clientSoftwareName, request.clientSoftwareVersion)
         }
@@ -41,7 +29,7 @@ enum APIVersionsHandler {
         let supported = ClusterFeature.allCases.filter { context.version >= 4 || $0.levels.lowerBound > 0 }
         context.respond(
             APIVersionsResponse(
-                apiKeys: hasCollector ? versionsWithTelemetry : versions,
+                apiKeys: versions,
                 supportedFeatures: supported.map {
                     APIVersionsResponse.SupportedFeatureKey(
                         name: $0.rawValue, minVersion: $0.levels.lowerBound, maxVersion: $0.levels.upperBound)
@@ -72,6 +60,7 @@ enum APIVersionsHandler {
             broker: context.broker, listener: context.listener, caller: context.caller, header: header,
             ticket: context.ticket,
             byteCount: context.byteCount)
+        let versions = context.broker.siblings.apis.listedVersions
         plain.respond(
             APIVersionsResponse(
                 errorCode: .unsupportedVersion,

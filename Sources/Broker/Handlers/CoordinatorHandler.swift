@@ -1,6 +1,5 @@
 internal import Base
 internal import ClusterMetadata
-internal import Coordinators
 internal import KafkaProtocol
 internal import RaftController
 internal import RecordFormat
@@ -21,8 +20,8 @@ enum CoordinatorHandler {
         /// The topic of the coordinators; nil if the type is not supported.
         var topic: String? {
             switch self {
-            case .group: GroupPartition.offsetsTopic
-            case .transaction: GroupPartition.transactionsTopic
+            case .group: InternalTopic.consumerOffsets.name
+            case .transaction: InternalTopic.transactionState.name
             case .share: nil
             }
         }
@@ -66,15 +65,7 @@ enum CoordinatorHandler {
         _ result: Result<[CreateTopics.TopicOutcome], CommandRefusal>, _ topic: String,
         _ context: RequestContext
     ) {
-        let refusal: CommandRefusal
-        switch result {
-        case .failure(let whole): refusal = whole
-        case .success(let outcomes):
-            guard case .failure(let one)? = outcomes.first?.result else { return }
-            refusal = one
-        }
-        // Another request has created it.
-        if refusal.code == .topicAlreadyExists { return }
+        guard let refusal = CreateTopics.refusal(in: result) else { return }
         context.logRefusal("internal topic not created", .error) {
             [
                 LogField("topic", topic), LogField("error", refusal.code),

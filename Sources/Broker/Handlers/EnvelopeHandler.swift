@@ -21,7 +21,7 @@ enum EnvelopeHandler {
             IOBuffer(copying: request.requestData), 0..<request.requestData.count)
         do throws(ProtocolError) {
             let parsed = try RequestFrame(parsing: frame.bytes)
-            guard let api = APITable.api(parsed.header.rawAPIKey),
+            guard let api = context.broker.siblings.apis[parsed.header.rawAPIKey],
                 !api.traits.isDisjoint(with: [.controller, .inEnvelopes]),
                 api.versions.contains(parsed.header.apiVersion)
             else { return context.respond(EnvelopeResponse(errorCode: .unsupportedVersion)) }

@@ -11,11 +11,11 @@ internal import Transport
 /// A node without a collector does not name these APIs in ApiVersions, and asks for no metrics.
 enum TelemetryHandlers {
     static let served = [
-        ServedAPI(0...0, .everyone, [.anyBroker, .unlisted]) {
+        ServedAPI(0...0, .everyone, .anyBroker) {
             (request: GetTelemetrySubscriptionsRequest, context) in
             subscriptions(request, context)
         },
-        ServedAPI(0...0, .everyone, [.anyBroker, .unlisted]) { (request: PushTelemetryRequest, context) in
+        ServedAPI(0...0, .everyone, .anyBroker) { (request: PushTelemetryRequest, context) in
             let error = push(request, context)
             // Clients learn of a changed subscription by this error.
             if error != .none && error != .unknownSubscriptionID {
@@ -59,7 +59,8 @@ enum TelemetryHandlers {
         let pushed = request.metrics
         if pushed.count > context.core.settings[BrokerSettings.telemetryBytes] { return .telemetryTooLarge }
         // A client without a subscription cannot write to the collector.
-        guard let telemetry = context.broker.telemetry, !instance.terms.metrics.isEmpty, !pushed.isEmpty
+        guard let telemetry = context.broker.serviceIfRunning(TelemetryService.self),
+            !instance.terms.metrics.isEmpty, !pushed.isEmpty
         else { return .none }
         var labels = identity(id, context)
         labels["principal"] = "\(context.caller.principal)"
@@ -82,11 +83,12 @@ enum TelemetryHandlers {
     /// The connection's instance; a new one for another ID, and after a change of the subscriptions.
     private static func instance(_ id: UniqueID, _ context: RequestContext) -> ClientInstance {
         let state = context.connection.context as? ConnectionState
-        let version = context.broker.telemetry?.subscriptionVersion ?? 0
+        let telemetry = context.broker.serviceIfRunning(TelemetryService.self)
+        let version = telemetry?.subscriptionVersion ?? 0
         if let known = state?.clientInstance, known.id == id, known.subscriptionVersion == version {
             return known
         }
-        let terms = context.broker.telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Options()
+        let terms = telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Options()
         let instance = ClientInstance(id, terms, subscriptionVersion: version)
         state?.clientInstance = instance
         return instance

@@ -102,7 +102,7 @@ enum TransactionHandlers {
 
     private static func problem(of partition: TopicPartition, _ context: RequestContext) -> ErrorCode {
         // Offsets that a producer commits are added by the broker that keeps them.
-        let isOfBroker = context.version >= 4 && partition.topic == GroupPartition.offsetsTopic
+        let isOfBroker = context.version >= 4 && partition.topic == InternalTopic.consumerOffsets.name
         if InternalTopics.contains(partition.topic) && !isOfBroker { return .topicAuthorizationFailed }
         return context.exists(partition) ? .none : .unknownTopicOrPartition
     }
@@ -126,7 +126,7 @@ enum TransactionHandlers {
             return context.respond(AddOffsetsToTxnResponse(errorCode: code))
         }
         // The topic of group coordinators may not exist yet.
-        CoordinatorHandler.provide(GroupPartition.offsetsTopic, context) { addKnown(request, context) }
+        CoordinatorHandler.provide(InternalTopic.consumerOffsets.name, context) { addKnown(request, context) }
     }
 
     private static func addKnown(_ request: AddOffsetsToTxnRequest, _ context: RequestContext) {

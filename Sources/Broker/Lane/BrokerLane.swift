@@ -1,6 +1,5 @@
 internal import Base
 internal import ClusterMetadata
-internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -10,7 +9,8 @@ internal import Settings
 internal import SystemIO
 internal import Transport
 
-/// One lane of a node: its components, put together, and kept up to date with the cluster's metadata.
+/// One lane of a node: the parts of the data path and the services, kept up to date with the cluster's
+/// metadata.
 ///
 /// Everything is touched by the lane's thread only. Lanes ask each other through `ask`, `gather` and
 /// `perform`.
@@ -29,8 +29,6 @@ final class BrokerLane: @unchecked Sendable {
     /// Whether there is an authorizer, for requests that come often.
     let isAuthorizing: Bool
     let audit: AuditLog
-    /// Nil without a collector.
-    let telemetry: LaneTelemetry?
     /// Waits for the disk, so that the lane does not.
     let workers: BlockingWork
     let memory: RequestMemory
@@ -43,17 +41,8 @@ final class BrokerLane: @unchecked Sendable {
     let mover: ReplicaMover
     let producerIDs: ProducerIDs
     let handover: Handover
-    private(set) lazy var groups = GroupCoordinators(core)
-    private(set) lazy var transactions = TransactionCoordinators(core) {
-        [unowned self] end, partitions, done in
-        MarkerClient(broker: self).write(end, to: partitions, done: done)
-    }
-    private(set) lazy var lagReader = ConsumerLagReader(self)
-    private(set) lazy var verifier = TransactionVerifier(core) { [unowned self] partitions, adds, done in
-        TransactionClient(broker: self).ask(about: partitions, adds: adds, done: done)
-    }
-    /// Requests that wait for a change of leases or keys.
-    var coordinationWaits = CoordinationWaits()
+    /// Does not change once the lanes run, so any thread may read it.
+    private(set) var services: [any LaneService] = []
     /// Called when the settings or quotas in the metadata have changed.
     var settingsChanged: (SettingValues, ClientQuotasImage) -> Void = { _, _ in }
     private let messenger: ReplicaMessenger
@@ -75,7 +64,6 @@ final class BrokerLane: @unchecked Sendable {
         let copier: ReplicaCopier
         let workers: BlockingWork
         var throttles = ReplicationThrottles()
-        var telemetry: NodeTelemetry?
     }
 
     init(_ core: LaneCore, logLane: LogLane, siblings: BrokerLanes, _ shared: Shared) {
@@ -87,8 +75,7 @@ final class BrokerLane: @unchecked Sendable {
         controller = shared.controller
         accessPolicy = shared.accessPolicy
         isAuthorizing = shared.accessPolicy != nil
-        audit = AuditLog(core.logger, core.configuration.auditSink)
-        telemetry = shared.telemetry.map { LaneTelemetry($0, core.settings) }
+        audit = AuditLog(core.logger)
         workers = shared.workers
         memory = RequestMemory(laneCount: placement.laneCount)
         encoder = ResponseEncoder(core.logger)
@@ -155,7 +142,7 @@ final class BrokerLane: @unchecked Sendable {
     private func close() {
         if index == 0 { controller.stop() }
         core.peers.close()
-        endCoordinators()
+        endServices()
         endReplicas()
         core.logs.close()
     }
@@ -168,21 +155,33 @@ final class BrokerLane: @unchecked Sendable {
         memory.close()
     }
 
-    /// Answers requests that wait at coordinators or for leases: the node stops.
-    func endCoordinators() {
-        groups.shards.end()
-        transactions.shards.end()
-        for wait in coordinationWaits.all { wait.end() }
+    // MARK: Services
+
+    /// Creates this lane's instances. Before the lane runs.
+    func host(_ types: [any LaneService.Type]) { services = types.compactMap { $0.init(self) } }
+
+    /// This lane's instance of a service; nil if it has none.
+    func serviceIfRunning<Service: LaneService>(_ wanted: Service.Type) -> Service? {
+        services.first { type(of: $0) == wanted } as? Service
     }
+
+    /// This lane's instance of a service that is always there.
+    func service<Service: LaneService>(_ wanted: Service.Type) -> Service {
+        guard let found = serviceIfRunning(wanted) else { invariantFailed("lane \(index) has no \(wanted)") }
+        return found
+    }
+
+    /// Has the services answer the requests that wait: the node stops.
+    func endServices() { for service in services { service.end() } }
 
     // MARK: Metadata
 
     /// Begins with the metadata by which the lane's logs were recovered.
     func begin(_ image: MetadataImage) {
         core.begin(image)
-        telemetry?.updateSubscriptions(core)
         updateSettings()
         updateBrokers()
+        for service in services { service.begin() }
         for topic in image.topics.all { applyAll(topic) }
         hasBegun = true
     }
@@ -198,8 +197,6 @@ final class BrokerLane: @unchecked Sendable {
     private func updateSettings() {
         core.updateSettings()
         core.logs.cordonedPaths = core.configuration.cordonedPaths(core.settings)
-        groups.settingsChanged()
-        transactions.settingsChanged()
         messenger.updateSettings()
         updateQuotas()
     }
@@ -214,14 +211,13 @@ final class BrokerLane: @unchecked Sendable {
         let resources = delta.configurations
         if resources.contains(.allBrokers) || resources.contains(.broker(core.nodeID)) {
             updateSettings()
+            for service in services { service.settingsChanged() }
             for topic in metadata.topics.all { applyAll(topic) }
         } else if !delta.clientQuotas.isEmpty {
             updateQuotas()
         }
-        if resources.contains(where: { $0.type == .clientMetrics }) { telemetry?.updateSubscriptions(core) }
         if !delta.changedBrokers.isEmpty { updateBrokers() }
         if delta.changesAccessControl { fetchSessions.forgetReaders() }
-        if !delta.coordination.isEmpty { for wait in coordinationWaits.all { wait.note(delta.coordination) } }
         for (id, deleted) in delta.deletedTopics {
             remove(deleted.name, deleted.partitionCount)
             core.metrics.forget(id)
@@ -231,13 +227,11 @@ final class BrokerLane: @unchecked Sendable {
             var settings: ReplicaSettings?
             for number in change.partitions { apply(topic, number, &settings) }
         }
-        let deleted = NameSet(delta.deletedTopics.values.map(\.name))
-        let names = deleted.union(delta.topics.keys.compactMap { metadata.topics[$0]?.name })
-        if !names.isEmpty { groups.topicsChanged(names, deleted: deleted) }
         for resource in resources where resource.type == .topic {
             if let topic = metadata.topics[resource.name] { applyAll(topic) }
         }
         if !delta.changedBrokers.isEmpty { core.lostBrokers.brokersChanged(metadata.brokers) }
+        for service in services { service.metadataChanged(delta) }
     }
 
     // MARK: Partitions
@@ -289,27 +283,9 @@ final class BrokerLane: @unchecked Sendable {
         logEnds.note(partition, image)
     }
 
-    /// Coordinators move with the leadership of their partitions.
     private func take(_ change: RoleChange) {
         if handover.isActive && change.current != .leader { handover.release(change.partition) }
-        switch change.coordinators {
-        case .none: break
-        case .start, .confirm: lead(change.partition)
-        case .restart:
-            resign(change.partition)
-            lead(change.partition)
-        case .stop: resign(change.partition)
-        }
-    }
-
-    private func lead(_ partition: TopicPartition) {
-        groups.shards.lead(partition)
-        transactions.shards.lead(partition)
-    }
-
-    private func resign(_ partition: TopicPartition) {
-        groups.shards.remove(partition)
-        transactions.shards.remove(partition)
+        for service in services { service.roleChanged(change) }
     }
 
     /// Retries partitions that lack disk space or file descriptors.

@@ -26,11 +26,14 @@ enum LaneBarrier {
             if !isSent, left.countDown() { lane.perform(done) }
         }
     }
+}
 
-    private final class Countdown: Sendable {
-        private let left: Atomic<Int>
-        init(_ count: Int) { left = Atomic(count) }
-        /// - Returns: whether this was the last.
-        func countDown() -> Bool { left.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 }
-    }
+/// Counts down from several threads.
+final class Countdown: Sendable {
+    private let left: Atomic<Int>
+
+    init(_ count: Int) { left = Atomic(count) }
+
+    /// - Returns: whether this was the last.
+    func countDown() -> Bool { left.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 }
 }

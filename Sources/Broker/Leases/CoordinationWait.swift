@@ -50,7 +50,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
 
     func begin() {
         // Before the first question: a change that comes beside it is not missed.
-        context.broker.coordinationWaits.add(self)
+        context.broker.service(LeaseService.self).add(self)
         ask()
     }
 
@@ -74,7 +74,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
     private func finish(_ response: CoordinateResponse) {
         isOver = true
         if let timer { lane.cancel(timer) }
-        context.broker.coordinationWaits.remove(self)
+        context.broker.service(LeaseService.self).remove(self)
         context.noteCoordination(request, response)
         context.respond(response)
     }
@@ -120,16 +120,4 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
         timer = nil
         ask()
     }
-}
-
-/// Those on a lane who wait for leases or keys. There are as many as requests in progress, which are bounded.
-struct CoordinationWaits {
-    private var waits: [ObjectIdentifier: CoordinationWait] = [:]
-
-    mutating func add(_ wait: CoordinationWait) { waits[ObjectIdentifier(wait)] = wait }
-
-    mutating func remove(_ wait: CoordinationWait) { waits[ObjectIdentifier(wait)] = nil }
-
-    /// All of them, as telling one may change who waits.
-    var all: [CoordinationWait] { Array(waits.values) }
 }

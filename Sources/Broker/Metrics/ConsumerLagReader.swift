@@ -4,11 +4,11 @@ internal import RecordFormat
 internal import Replication
 
 /// Finds how far behind the groups are whose coordinators are on this node: idle groups too, as their
-/// offsets are kept. On the first lane.
+/// offsets are kept. A service of the first lane.
 ///
 /// The coordinator has the committed offsets, and the leader of a partition knows its log. Leaders on this
 /// node are asked on their lanes, others with one ListOffsets request to each broker (`UnreadRecordsField`).
-final class ConsumerLagReader: @unchecked Sendable {
+final class ConsumerLagReader: LaneService, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
 
     private unowned let broker: BrokerLane
@@ -27,12 +27,15 @@ final class ConsumerLagReader: @unchecked Sendable {
     /// The first versions in which responses have tagged fields.
     private static let version: Int16 = 7
 
-    init(_ broker: BrokerLane) { self.broker = broker }
+    init?(_ broker: BrokerLane) {
+        guard broker.index == 0 else { return nil }
+        self.broker = broker
+    }
 
     /// - Parameter done: called once, on this lane.
     func read(_ done: @escaping (ConsumerLags) -> Void) {
         broker.gatherFromAll { lane in
-            lane.groups.positions
+            lane.service(GroupService.self).positions
         } done: { [self] positions in
             ask(positions, done)
         }

@@ -22,13 +22,19 @@ public struct NodeMetrics: Sendable {
 
     /// Asks the lanes, and other brokers for the lags of consumers. Not from a lane.
     /// - Returns: nil if the node is stopping.
-    public init?(of node: BrokerNode) {
-        guard let status = node.status(), let replication = node.replicationStatus(isSorted: false),
+    public init?(of node: BrokerNode) { self.init(of: node.lanes) }
+
+    init?(of node: BrokerLanes) {
+        guard let status = node.status(),
+            let replication = node.replicationStatus(ofTopic: nil, isSorted: false),
             let lags = BlockingCall.wait({ (done: @escaping @Sendable (ConsumerLags?) -> Void) in
-                if !node.lanes.first.perform({ first in first.lagReader.read { done($0) } }) { done(nil) }
+                let isSent = node.first.perform { first in
+                    first.service(ConsumerLagReader.self).read { done($0) }
+                }
+                if !isSent { done(nil) }
             }),
             let lanes = BlockingCall.wait({ (done: @escaping @Sendable ([LaneSample]?) -> Void) in
-                let isSent = node.lanes.first.perform { first in
+                let isSent = node.first.perform { first in
                     first.gatherFromAll {
                         LaneSample($0)
                     } done: {
@@ -42,10 +48,10 @@ public struct NodeMetrics: Sendable {
         self.replication = replication
         self.lags = lags
         self.lanes = lanes
-        topics = node.lanes.topicNumbers.names
-        exports = node.telemetry?.exporter.counts ?? []
-        nodeID = node.configuration.nodeID
-        startTime = Double(node.lanes.first.core.metrics.startTime) / 1000
+        topics = node.topicNumbers.names
+        exports = node.first.serviceIfRunning(TelemetryService.self)?.node.exporter.counts ?? []
+        nodeID = node.first.core.nodeID
+        startTime = Double(node.first.core.metrics.startTime) / 1000
     }
 
     /// Writes all families.
@@ -92,7 +98,7 @@ struct LaneSample: Sendable {
         syncTimes = lane.logLane.syncTimes
         inSyncChanges = lane.core.replicas.inSyncChanges
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
-        let groups = lane.groups.shards.activeMachines
+        let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }
         cpuSeconds = ProcessUsage.ofThread().cpuSeconds

@@ -24,8 +24,6 @@ public struct BrokerConfiguration: Sendable {
     public let bootstrapServers: [HostAndPort]
     /// What the cluster is called that new directories are for, where the voters do not say it.
     public var newClusterID: String?
-    /// Takes the audit log beside the usual log.
-    public var auditSink: (any AuditSink)?
     /// Over which brokers speak with each other.
     let interBrokerListener: String?
     public let security: NodeSecurity

@@ -20,8 +20,6 @@ public struct NodeSecurity: Sendable {
     let tls: NodeTLS
     /// For connections to controllers; nil for plain text.
     public var controllerTLS: TLSKeys? { tls.controllers }
-    /// For connections to brokers; nil for plain text.
-    public var brokerTLS: TLSKeys? { tls.brokers }
 
     /// - Throws: all settings that are missing or contradict each other.
     public init(_ settings: SettingValues, _ plan: ListenerPlan) throws(SettingErrors) {

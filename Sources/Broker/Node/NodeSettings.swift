@@ -11,7 +11,7 @@ final class NodeSettings: @unchecked Sendable {
 
     let limits: ConnectionLimits
     let copier: ReplicaCopier
-    /// Set when the cleaner threads have started.
+    /// Set before the lanes run; nil without cleaner threads.
     var cleaner: CleanerThreads?
     private let configuration: BrokerConfiguration
     private let hostLimits: HostLimits

@@ -30,9 +30,19 @@ extension BrokerNode {
     /// Asks all lanes and the controller for their status, and waits for the answers, which also shows
     /// whether they respond. Not from a lane.
     /// - Returns: nil if the node is stopping.
-    public func status() -> NodeStatus? {
+    public func status() -> NodeStatus? { lanes.status() }
+
+    /// The controller's part of `status`, without asking the other lanes.
+    public func controllerStatus() -> ControllerStatus? {
+        BlockingCall.wait { done in controller.perform { done($0?.status) } }
+    }
+}
+
+extension BrokerLanes {
+    /// See `BrokerNode.status`.
+    func status() -> NodeStatus? {
         BlockingCall.wait { done in
-            let isSent = lanes.first.perform { first in
+            let isSent = first.perform { first in
                 let controller = first.controller.host?.status
                 let directories = first.core.logs.store.status
                 first.gatherFromAll { lane in
@@ -46,11 +56,6 @@ extension BrokerNode {
             }
             if !isSent { done(nil) }
         }
-    }
-
-    /// The controller's part of `status`, without asking the other lanes.
-    public func controllerStatus() -> ControllerStatus? {
-        BlockingCall.wait { done in controller.perform { done($0?.status) } }
     }
 }
 

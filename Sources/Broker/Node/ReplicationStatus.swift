@@ -68,8 +68,15 @@ extension BrokerNode {
     ///   - isSorted: whether the followers are to be in the order of their partitions.
     /// - Returns: nil if the node is stopping.
     public func replicationStatus(ofTopic topic: String? = nil, isSorted: Bool = true) -> ReplicationStatus? {
+        lanes.replicationStatus(ofTopic: topic, isSorted: isSorted)
+    }
+}
+
+extension BrokerLanes {
+    /// See `BrokerNode.replicationStatus`.
+    func replicationStatus(ofTopic topic: String?, isSorted: Bool) -> ReplicationStatus? {
         BlockingCall.wait { done in
-            let isSent = lanes.first.perform { first in
+            let isSent = first.perform { first in
                 var status = ReplicationStatus()
                 first.core.countPartitions(ofTopic: topic, into: &status)
                 first.gatherFromAll { [hasFollowers = status.hasFollowers] lane in

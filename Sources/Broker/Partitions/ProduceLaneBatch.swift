@@ -18,6 +18,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     /// The lane of the connection.
     private let home: BrokerLane
     let owner: BrokerLane
+    /// The owner's, looked up once.
+    private let verifier: TransactionVerifier
     /// The operation's: its group for another lane.
     var next: ProduceLaneBatch?
     /// Nil between requests.
@@ -39,6 +41,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
         self.owner = owner
+        verifier = owner.service(TransactionService.self).verifier
     }
 
     /// Takes the parts of a request from now on.
@@ -92,7 +95,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         // An append may finish earlier ones: they must not take themselves for the last.
         waitingCount += 1
         for index in parts.indices where !parts[index].isAnswered { append(index) }
-        owner.verifier.ask()
+        verifier.ask()
         finishOne()
     }
 
@@ -202,7 +205,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             sequence: header.baseSequence,
             speech: TransactionVersion(produceVersion: terms.version))
         waitingCount += 1
-        owner.verifier.confirm(append, at: leader) { [self] confirmation in
+        verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
             // Nobody waits any more; a client that hears nothing sends it again.
             if isCancelled { return parts[index].take(ProduceAnswer(.requestTimedOut)) }

@@ -29,6 +29,8 @@ final class PeerLinks {
         case partitions
         /// Records that are forwarded to the new leaders of their partitions.
         case forwardedRecords
+        /// Records that this broker writes itself, see `TopicWriter`.
+        case ownRecords
         /// Questions whether a node is there.
         case probes
         /// Fetches of followers, which wait for new records.
@@ -42,7 +44,9 @@ final class PeerLinks {
         var isForController: Bool {
             switch self {
             case .metadataLog, .elections, .voters, .membership, .commands: true
-            case .partitions, .forwardedRecords, .probes, .replicaFetches, .replicaProgress, .waiting: false
+            case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
+                .waiting:
+                false
             }
         }
     }

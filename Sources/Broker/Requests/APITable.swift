@@ -1,3 +1,4 @@
+internal import Base
 internal import KafkaProtocol
 internal import SystemIO
 
@@ -61,33 +62,43 @@ final class ServedAPI: Sendable {
     }
 }
 
-/// All APIs that are served. Each file in Handlers has the entries of one family.
-enum APITable {
-    static let served: [ServedAPI] =
+/// The APIs that a node serves.
+final class APITable: Sendable {
+    /// Those that belong to no service. Each file in Handlers has the entries of one family.
+    static let core: [ServedAPI] =
         APIVersionsHandler.served + MetadataHandler.served + ProduceHandler.served + FetchHandler.served
         + ElectionHandler.served + ReassignmentHandlers.served + ReplicaStateHandlers.served
         + ClusterHandlers.served + VoterHandlers.served
         + OffsetHandlers.served + ProducerIDHandler.served + CoordinatorHandler.served
         + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
-        + LogDirectoryHandlers.served + TelemetryHandlers.served + ConfigurationListHandler.served
-        + QuotaHandlers.served + GroupHandlers.served + GroupOffsetHandlers.served
-        + TransactionHandlers.served + TransactionOffsetHandlers.served + MarkerHandlers.served
-        + TransactionDescriptionHandlers.served + QuorumHandler.served + QuorumMemberHandlers.served
-        + MembershipHandlers.served + EnvelopeHandler.served + CoordinateHandler.served
+        + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
+        + QuorumHandler.served + QuorumMemberHandlers.served
+        + MembershipHandlers.served + EnvelopeHandler.served
         + DelegationTokenHandlers.served + CredentialHandlers.served + AccessControlHandlers.served
 
-    /// By key.
-    private static let byKey: [ServedAPI?] = {
-        var result = [ServedAPI?](repeating: nil, count: APIKey.allCases.count)
-        for api in served {
-            let key = Int(api.key.rawValue)
-            while result.count <= key { result.append(nil) }
-            result[key] = api
-        }
-        return result
-    }()
+    /// What ApiVersions names, in the order of the keys.
+    let listedVersions: [APIVersionsResponse.APIVersion]
+    private let byKey: [ServedAPI?]
 
-    static func api(_ key: Int16) -> ServedAPI? {
-        key >= 0 && Int(key) < byKey.count ? byKey[Int(key)] : nil
+    /// - Parameters:
+    ///   - listed: named in ApiVersions, unless their traits say otherwise.
+    ///   - unlisted: served without being named.
+    init(listed: [ServedAPI], unlisted: [ServedAPI] = []) {
+        var byKey: [ServedAPI?] = []
+        for api in listed + unlisted {
+            let key = Int(api.key.rawValue)
+            while byKey.count <= key { byKey.append(nil) }
+            invariant(byKey[key] == nil, "\(api.key) has two handlers")
+            byKey[key] = api
+        }
+        self.byKey = byKey
+        listedVersions = listed.filter { !$0.traits.contains(.unlisted) }.map {
+            APIVersionsResponse.APIVersion(
+                apiKey: $0.key.rawValue, minVersion: $0.versions.lowerBound,
+                maxVersion: $0.versions.upperBound)
+        }
+        .sorted { $0.apiKey < $1.apiKey }
     }
+
+    subscript(key: Int16) -> ServedAPI? { key >= 0 && Int(key) < byKey.count ? byKey[Int(key)] : nil }
 }

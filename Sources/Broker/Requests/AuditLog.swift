@@ -44,8 +44,8 @@ final class AuditLog {
     }
 
     private let logger: Logger
-    /// Writes the same lines to another place; silent without one.
-    private let second: Logger
+    /// Writes the same lines to the audit topic; nil without one.
+    private var copy: Logger?
     /// Bounds the lines about different denials, which a client can cause as well.
     private let bounded: BoundedLog
     private var denials = Repetitions<Access>()
@@ -55,11 +55,15 @@ final class AuditLog {
     /// Further ones are written as if they were new; `bounded` limits that for denials.
     static let maximumAccessCount = 1000
 
-    init(_ logger: Logger, _ sink: (any AuditSink)? = nil) {
+    init(_ logger: Logger) {
         self.logger = logger.named("audit")
-        second = sink.map { Logger(component: "audit", sink: $0) } ?? .silent
         bounded = BoundedLog(self.logger)
     }
+
+    /// Has all lines written to `sink` too, which must not wait. Before the lane runs.
+    func copyLines(to sink: any LogSink) { copy = Logger(component: "audit", sink: sink) }
+
+    var isCopied: Bool { copy != nil }
 
     /// The last denials, oldest first.
     var recentDenials: [BoundedLog.Line] { bounded.recentLines }
@@ -69,7 +73,7 @@ final class AuditLog {
         guard let count = denials.note(access, now: now) else { return }
         let fields = fields(access, request) + count
         bounded.write(.info, "access denied", now: now, fields)
-        second.log(.info, "access denied", fields)
+        copy?.log(.info, "access denied", fields)
     }
 
     /// For a change that ordinary clients also make, and repeat all the time. Repetitions are counted for
@@ -87,7 +91,7 @@ final class AuditLog {
     /// - Parameter details: what has changed, beside the resource.
     func noteChange(_ access: Access, request: String, _ details: [LogField]) {
         logger.log(.info, "changed", fields(access, request) + details)
-        second.log(.info, "changed", fields(access, request) + details)
+        copy?.log(.info, "changed", fields(access, request) + details)
     }
 
     private func fields(_ access: Access, _ request: String) -> [LogField] {

@@ -64,7 +64,7 @@ extension RequestContext {
     /// Whether the caller's changes are audited. Without users, an authorizer or an audit topic the lines
     /// would only repeat the ordinary log.
     var isAudited: Bool {
-        broker.isAuthorizing || core.configuration.auditSink != nil || caller.principal != .anonymous
+        broker.isAuthorizing || broker.audit.isCopied || caller.principal != .anonymous
     }
 
     func access(_ operation: AccessOperation, _ type: ResourceType, _ name: String) -> AuditLog.Access {

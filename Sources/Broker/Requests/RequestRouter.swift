@@ -15,6 +15,9 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     private let broker: BrokerLane
     private let core: LaneCore
+    private let apis: APITable
+    /// Samples requests for traces; nil without a collector.
+    private let telemetry: TelemetryService?
     private let listener: String
     /// The address that clients are told, if one is set; clients are watched for whether they reach it.
     private let advertised: HostAndPort?
@@ -29,6 +32,8 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         gate = AuthenticationGate(broker, listener: listener, authentication)
         self.broker = broker
         core = broker.core
+        apis = broker.siblings.apis
+        telemetry = broker.serviceIfRunning(TelemetryService.self)
         self.listener = listener
         self.bootstrapWatch = bootstrapWatch
         advertised = core.configuration.advertised.first { $0.name == listener }?.address
@@ -84,7 +89,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
             return refuse(ticket, nil, "its header cannot be parsed: \(error)")
         }
         let caller = state.caller(of: parsed.header)
-        let api = APITable.api(parsed.header.rawAPIKey)
+        let api = apis[parsed.header.rawAPIKey]
         if state.isWatched { watch(state, ticket.connection, parsed.header, api) }
         if let node = caller.nodeID, core.peers.isolatedNodes.contains(node) {
             return ticket.connection.close(because: "node \(node) is cut off")
@@ -92,7 +97,7 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
         let context = RequestContext.make(
             broker: broker, listener: listener, caller: caller, header: parsed.header, ticket: ticket,
-            byteCount: frame.byteCount, span: broker.telemetry?.beginSpan(for: caller))
+            byteCount: frame.byteCount, span: telemetry?.beginSpan(for: caller))
         core.metrics.noteStart(context.ticket.kind, arrival: context.arrival)
         guard api.versions.contains(parsed.header.apiVersion) else {
             if api.key == .apiVersions { return APIVersionsHandler.answerUnsupported(context) }

@@ -8,7 +8,7 @@ internal import Transport
 
 /// Encodes the metrics and spans of a node for the exporter, on a thread of its own. A node without
 /// `dmq.otlp.endpoint` has none.
-final class NodeTelemetry: @unchecked Sendable {
+final class NodeTelemetry: ServiceThreads, @unchecked Sendable {
     // @unchecked: only the thread uses `decompressor`.
 
     /// Spans that wait to be encoded, and the bytes of their records: more are dropped.
@@ -30,21 +30,22 @@ final class NodeTelemetry: @unchecked Sendable {
     }
 
     /// Exports the node's metrics after each interval. On the first lane.
-    func scheduleMetrics(of node: BrokerNode) {
-        let interval = node.configuration.settings[BrokerSettings.otlpMetricsMilliseconds]
+    func scheduleMetrics(of lanes: BrokerLanes) {
+        let core = lanes.first.core
+        let interval = core.configuration.settings[BrokerSettings.otlpMetricsMilliseconds]
         if interval == 0 { return }
-        _ = node.lanes.first.core.lane.schedule(afterMilliseconds: Int64(interval)) { [self, weak node] in
-            guard let node else { return }
-            if (try? thread.submit { [self] in exportMetrics(of: node) }) == true { return }
+        core.lane.schedule(afterMilliseconds: Int64(interval)) { [self, weak lanes] in
+            guard let lanes else { return }
+            if (try? thread.submit { [self] in exportMetrics(of: lanes) }) == true { return }
             exporter.noteDropped(.metrics)
-            scheduleMetrics(of: node)
+            scheduleMetrics(of: lanes)
         }
     }
 
-    private func exportMetrics(of node: BrokerNode) {
-        let first = node.lanes.first
-        defer { first.perform { [self] _ in scheduleMetrics(of: node) } }
-        guard node.isServing, let metrics = NodeMetrics(of: node) else { return }
+    private func exportMetrics(of lanes: BrokerLanes) {
+        let first = lanes.first
+        defer { first.perform { [self] _ in scheduleMetrics(of: lanes) } }
+        guard let metrics = NodeMetrics(of: lanes) else { return }
         var writer = OTLPMetricWriter(
             startMilliseconds: first.core.metrics.startTime,
             nowMilliseconds: first.core.lane.timeSource.wallClockMilliseconds())
@@ -66,5 +67,7 @@ final class NodeTelemetry: @unchecked Sendable {
     }
 
     /// Encodes the waiting spans and takes no more. Before the lanes end, because metrics wait for them.
-    func finishEncoding() { thread.finish() }
+    func finishBeforeLanes() { thread.finish() }
+
+    func finishAfterLanes() { exporter.finish() }
 }

@@ -81,7 +81,7 @@ final class RequestSpan: @unchecked Sendable {
         fields.write(9, attribute: "dmq.request.correlation_id", Int(context.header.correlationID))
         fields.write(9, attribute: "dmq.request.size", context.byteCount)
         if let topic = topic.take(), !hasSeveralTopics { write("messaging.destination.name", topic) }
-        context.broker.telemetry?.node.export(self)
+        context.broker.serviceIfRunning(TelemetryService.self)?.node.export(self)
     }
 
     private func write(_ key: String, _ text: String) {

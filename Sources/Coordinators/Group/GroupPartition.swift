@@ -1,9 +1,5 @@
 /// Which partition of a coordinator's topic a name belongs to.
 public enum GroupPartition {
-    /// Kafka's topics.
-    public static let offsetsTopic = "__consumer_offsets"
-    public static let transactionsTopic = "__transaction_state"
-
     /// The partition that Kafka gives it: Java's hash of the name.
     ///
     /// - Parameter count: of the topic's partitions, at least 1.

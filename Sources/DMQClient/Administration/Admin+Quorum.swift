@@ -60,7 +60,7 @@ extension Admin {
     /// one that is cut off from the leader responds late and with an error.
     public func describeQuorum() async throws(ClientError) -> QuorumDescription {
         let request = DescribeQuorumRequest(topics: [
-            .init(topicName: "__cluster_metadata", partitions: [.init(partitionIndex: 0)])
+            .init(topicName: InternalTopic.clusterMetadata.name, partitions: [.init(partitionIndex: 0)])
         ])
         let brokers = try await describeCluster().brokers.filter { !$0.isFenced }.map(\.id)
         let choices: [BrokerChoice] =

@@ -1,6 +1,7 @@
 import CBaseline
 import KafkaProtocol
 import LogStorage
+import RecordFormat
 import SystemIO
 
 /// Nodes of dmq in processes of their own, on ports of their own at 127.0.0.1: a cluster whose nodes all
@@ -98,7 +99,7 @@ final class TestedCluster {
         try wait(for: "an active controller") {
             let node = nodes.firstIndex { $0.child != nil } ?? 0
             let request = DescribeQuorumRequest(topics: [
-                .init(topicName: "__cluster_metadata", partitions: [.init(partitionIndex: 0)])
+                .init(topicName: InternalTopic.clusterMetadata.name, partitions: [.init(partitionIndex: 0)])
             ])
             let response = try ask(node, request, version: 1)
             active = Int(response.topics.first?.partitions.first?.leaderID ?? 0) - 1

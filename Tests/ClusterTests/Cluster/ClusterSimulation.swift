@@ -16,6 +16,8 @@ final class ClusterSimulation {
     let bug: PlantedBug?
     /// Changes a node after each of its turns, to plant a bug that is not in messages.
     var plantInNode: (SimulatedNode) -> Void = { _ in }
+    /// What each node hosts.
+    var services = NodeAssembly.services
     var random: SeededGenerator
     let clock = SimulatedClock()
     let trace: SimulationTrace

@@ -1,8 +1,6 @@
 import Base
 import ClusterMetadata
 import LogStorage
-import NodeLinks
-import RaftController
 import RecordFormat
 import Replication
 import Settings
@@ -12,8 +10,8 @@ import SystemIO
 @testable import Broker
 @testable import Transport
 
-/// A node of the cluster with everything that a broker process has: controller, replicas, coordinators and
-/// the handlers of all requests. Assembled and started as `BrokerNode` does it, but for the threads.
+/// A node of the cluster: the `NodeAssembly` of a broker process, on a simulated disk, clock and network.
+/// What threads do in a process are events of the simulation.
 final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     // @unchecked: everything runs on the thread of the simulation.
 
@@ -21,22 +19,19 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     let process: LaneProcess
     private unowned let simulation: ClusterSimulation
     private let server: SimulatedServer
-    let store: LogStore
-    private let lanes: BrokerLanes
+    private let assembly: NodeAssembly
     private let queues: [SimulatedAppendQueue]
-    private let controller: ControllerAccess
-    /// Has ended from the start: the lane itself does at once what would be handed to other threads.
-    private let workers = BlockingWork(name: "simulated")
     private let cleaning: SimulatedCleaning
-    private let logger: Logger
-    private var maintenance: [LaneMaintenance] = []
-    /// Lanes that have the node's metadata.
-    private var begunLaneCount = 0
-    private(set) var isServing = false
+    private var isStopped = false
     private var awaitsRestart = false
 
+    private static let listener = "PLAINTEXT"
+
+    var store: LogStore { assembly.store }
+    var lanes: BrokerLanes { assembly.lanes }
+    var isServing: Bool { assembly.isServing && !isStopped }
     /// Nil when the node has stopped.
-    var host: ControllerHost? { controller.host }
+    var host: ControllerHost? { assembly.controller.host }
     var directoryID: DirectoryID? { directoryIDs.first }
     var directoryIDs: [DirectoryID] { store.directories.compactMap(\.properties.directoryID) }
 
@@ -46,52 +41,38 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         self.server = server
         self.simulation = simulation
         let clock = server.clock
-        logger = Logger(
+        let logger = Logger(
             component: "broker", minimumLevel: .info, sink: NodeLogSink(server.id, simulation.trace))
         let values = try SettingValues.starting(file: nil, commandLine: simulation.settings(of: server.id))
             .values
         let paths = simulation.planner.directoryPaths
         let configuration = try BrokerConfiguration(values, directoryPaths: paths, coreCount: 1)
         let fileSystem = server.disk.mount()
-        store = try LogStore(
-            configuration.logStore, fileSystem: fileSystem, timeSource: clock, logger: logger,
-            newID: DirectoryFormat.newID)
-        // The operator mends a disk that fails at the start.
-        if store.directories.count < paths.count { throw LogStoreError.allOffline(reason: "one is left out") }
         process = try LaneProcess(
             server.id, server.address, simulation, clock: clock, laneCount: server.laneCount)
-        workers.finish()
-        let copier = Self.copier(process, clock: clock)
-
-        lanes = BrokerLanes(process.lanes)
-        cleaning = SimulatedCleaning(
-            BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
-        controller = ControllerAccess(process.lanes)
-        let shared = BrokerLane.Shared(
-            controller: controller, accessPolicy: configuration.accessPolicy,
-            quotaMeters: QuotaMeters(windowCount: 11, windowSeconds: 1), copier: copier, workers: workers)
-        var queues: [SimulatedAppendQueue] = []
-        for lane in process.lanes {
-            let queue = SimulatedAppendQueue(fileSystem, seed: SystemRandom.seed(), pace: server.pace)
-            queues.append(queue)
-            let logLane = LogLane(queue: queue, timeSource: clock, seed: SystemRandom.seed())
-            let logs = LogManager(store: store, lane: logLane)
-            let core = LaneCore(
-                configuration, clusterID: store.clusterID, lane: lane, logs: logs,
-                replicas: ReplicaManager(
-                    logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID),
-                peers: PeerLinks(lane, configuration.links, simulation.resolver, seed: SystemRandom.seed()),
-                logger: logger)
-            let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
-            lanes.add(broker)
-            try broker.attach()
+        let queues = process.lanes.map { _ in
+            SimulatedAppendQueue(fileSystem, seed: SystemRandom.seed(), pace: server.pace)
         }
         self.queues = queues
-        cleaning.hasOutcome = { [unowned lanes] index in lanes.all[index].perform { $0.core.compact() } }
+        // Without threads, a lane does at once what it would hand to them.
+        let workers = BlockingWork(name: "simulated")
+        workers.finish()
+        let platform = NodeAssembly.Platform(
+            lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
+            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver)
+        assembly = try NodeAssembly(
+            configuration, on: platform, services: simulation.services, logger: logger)
+        // The operator mends a disk that fails at the start.
+        if assembly.store.directories.count < paths.count {
+            throw LogStoreError.allOffline(reason: "one is left out")
+        }
+        cleaning = SimulatedCleaning(
+            BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
+        cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }
         server.disk.beforeOperation = { [weak cleaning] operation, _ in
             if operation == .syncDirectory { cleaning?.interruptLane() }
         }
-        listen(configuration, server.address)
+        listen(logger)
         process.nextCompletion = { queues.compactMap(\.nextCompletionNanoseconds).min() }
         process.hasLostPower = { [disk = server.disk] in disk.hasLostPower }
         process.turnEnded = { [unowned self] in simulation.look(at: self) }
@@ -107,17 +88,12 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         }
     }
 
-    private func listen(_ configuration: BrokerConfiguration, _ address: SocketAddress) {
-        let limits = ConnectionLimits()
-        let watch = BootstrapWatch(logger)
-        let sides = lanes.all.map { broker in
-            ListenerSide(
-                broker.core.lane,
-                ListenerConfiguration(name: "PLAINTEXT", address: address, settings: configuration.transport),
-                limits, logger
-            ) { [unowned broker] _ in
-                RequestRouter(broker: broker, listener: "PLAINTEXT", bootstrapWatch: watch)
-            }
+    private func listen(_ logger: Logger) {
+        let limits = assembly.settings.limits
+        let configuration = ListenerConfiguration(
+            name: Self.listener, address: server.address, settings: assembly.configuration.transport)
+        let sides = process.lanes.map { lane in
+            ListenerSide(lane, configuration, limits, logger, assembly.routers(listener: Self.listener))
         }
         var next = 0
         process.accept = { socket in
@@ -185,88 +161,28 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     func start() {
         process.run { [self] in
             do {
-                let feed = MetadataFeed(
-                    lanes.all.map { lane in { news in lane.perform { $0.take(news) } } })
-                let address = process.address
-                let host = try ControllerHost(
-                    lanes.first.core, feed: feed,
-                    endpoints: [.init(name: "PLAINTEXT", host: "\(address.host)", port: address.port)],
-                    workers: workers, logger: logger)
-                controller.start(host)
-                DirectoryWatch(lanes.first.core, controller, gaveUp: gaveUp).start()
-                var registration = self.registration
-                registration.isAlive = false
-                if try host.start(registering: registration) != nil {
-                    return simulation.fail("node \(id) decides alone")
+                let ports = [Self.listener: server.address.port]
+                let alone = try assembly.start(ports: ports, gaveUp: gaveUp) { [weak self] in self?.joined($0)
                 }
-                host.membership.join(registration) { [weak self] image in
-                    guard let self, let image else { return }
-                    // Recovery takes its time.
-                    simulation.schedule(after: simulation.random.next() % 50_000_000) { [weak self] in
-                        self?.process.run { [weak self] in self?.serve(image) }
-                    }
-                }
+                if alone != nil { simulation.fail("node \(id) decides alone") }
             } catch {
                 simulation.noteStartFailure(of: server, "\(error)")
             }
         }
     }
 
-    private var registration: RegisterBroker {
-        var command = RegisterBroker(
-            brokerID: id, incarnationID: DirectoryFormat.newID(),
-            endpoints: [
-                NodeEndpoint(
-                    name: "PLAINTEXT", host: "\(process.address.host)", port: process.address.port)
-            ],
-            directories: store.onlineDirectories.compactMap(\.properties.directoryID), isAlive: true,
-            wasShutDownCleanly: false)
-        command.describeLastRun(store, lanes.first.core.configuration.settings)
-        return command
+    /// Recovery takes its time.
+    private func joined(_ image: MetadataImage) {
+        simulation.schedule(after: simulation.random.next() % 50_000_000) { [weak self] in
+            self?.process.run { [weak self] in self?.recoverAndServe(image) }
+        }
     }
 
-    private func serve(_ image: MetadataImage) {
-        let values = lanes.first.core.configuration.settings
-        let directories = PartitionDirectories(image, nodeID: id) { name, own in
-            let count = image.topics[name]?.partitions.first?.replicas.count ?? 1
-            return TopicSettingValues(broker: values, own: own, replicationFactor: max(count, 1))
-                .logConfiguration
-        }
-        let recovered = store.recoverLogs(
-            choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID,
-            run: { jobs in for job in jobs { job() } })
+    private func recoverAndServe(_ image: MetadataImage) {
+        let recovered = assembly.recoverLogs(image) { jobs in for job in jobs { job() } }
         checkRecovered(recovered.map(\.opening.path) + lanes.first.core.logs.all.map(\.path))
-        let owners = Dictionary(grouping: recovered) { lanes.placement.lane(of: $0.opening.partition) }
-        guard let current = host?.currentMetadata else { return }
-        for lane in lanes.all {
-            lane.core.lane.perform { [self] in
-                for one in owners[lane.index] ?? [] { lane.adopt(one) }
-                lane.begin(image, thenTake: current)
-                begunLaneCount += 1
-                if begunLaneCount < lanes.all.count { return }
-                simulation.schedule(after: 0) { [weak self] in
-                    guard let self else { return }
-                    process.run(serveClients)
-                }
-            }
-        }
-        host?.publish(since: current.image)
-    }
-
-    private func serveClients() {
-        for lane in lanes.all {
-            lane.core.cleaner = cleaning.cleaner
-            let one = LaneMaintenance(lane, workers: workers)
-            maintenance.append(one)
-            lane.core.lane.perform { one.start() }
-        }
-        host?.membership.serve()
-        isServing = true
-        if simulation.planner.hasBusyCleaner { cleaning.wakeLanesOften() }
-        for interrupted in store.interruptedMoves {
-            lanes.owner(of: interrupted.partition).perform {
-                _ = $0.mover.move(interrupted.partition, to: interrupted.targetPath)
-            }
+        assembly.serve(recovered, image, cleaner: cleaning.cleaner) { [self] in
+            if simulation.planner.hasBusyCleaner { cleaning.wakeLanesOften() }
         }
     }
 
@@ -283,24 +199,29 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         process.run { [self] in
             guard let host, isServing else { return done() }
             let brokerEpoch = host.membership.epoch
-            host.membership.leave(atMost: 500) { [self] in
-                host.controller.resign()
-                // Not within the call of the membership that this ends.
+            // Called on a lane, which the simulation runs.
+            nonisolated(unsafe) let done = done
+            assembly.leaveCluster(atMost: 500) { [self] in
+                // Not within a turn of the lanes that this ends.
                 simulation.schedule(after: 1_000_000) { [self] in
                     if process.isOver { return }
-                    process.run { [self] in
-                        isServing = false
-                        cleaning.stop()
-                        for lane in lanes.all { lane.perform { $0.endCoordinators() } }
-                    }
-                    process.isPaused = true
-                    // Each lane by itself, as at the end of its thread.
-                    for lane in process.lanes { lane.ended() }
-                    store.markCleanShutdown(brokerEpoch: brokerEpoch)
+                    close(brokerEpoch: brokerEpoch)
                     done()
                 }
             }
         }
+    }
+
+    private func close(brokerEpoch: Int64) {
+        process.run { [self] in
+            isStopped = true
+            cleaning.stop()
+            for lane in lanes.all { lane.perform { $0.endServices() } }
+        }
+        process.isPaused = true
+        // Each lane by itself, as at the end of its thread.
+        for lane in process.lanes { lane.ended() }
+        store.markCleanShutdown(brokerEpoch: brokerEpoch)
     }
 
     /// The process is gone, and has written nothing more.
@@ -312,10 +233,10 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     /// Frees everything, when the disk does not serve the process any more.
     func dismantle() {
         process.turnEnded = {}
-        controller.stop()
+        assembly.controller.stop()
         for lane in lanes.all {
             lane.core.peers.close()
-            lane.endCoordinators()
+            lane.endServices()
             lane.endReplicas()
         }
         process.end()

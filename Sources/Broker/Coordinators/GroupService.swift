@@ -4,23 +4,25 @@ internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
+internal import Replication
 internal import Settings
 
 /// The group coordinators of one lane: one for each partition of `__consumer_offsets` that the lane owns and
 /// this broker leads.
-final class GroupCoordinators: @unchecked Sendable {
-    // @unchecked: touched on its lane only.
+final class GroupService: LaneService {
+    static let apis = GroupHandlers.served + GroupOffsetHandlers.served
 
     private let core: LaneCore
     let shards: CoordinatorShards<GroupMachine>
     /// Shared by all shards.
     private let surroundings: LaneGroupEnvironment
 
-    init(_ core: LaneCore) {
+    init(_ broker: BrokerLane) {
+        let core = broker.core
         self.core = core
         let surroundings = LaneGroupEnvironment(core)
         self.surroundings = surroundings
-        shards = CoordinatorShards(of: GroupPartition.offsetsTopic) { partition in
+        shards = CoordinatorShards(of: .consumerOffsets) { partition in
             let codec = CompressionCodec(
                 rawValue: UInt8(clamping: core.settings[BrokerSettings.offsetsCompressionCodec]))
             return CoordinatorShard(
@@ -47,13 +49,19 @@ final class GroupCoordinators: @unchecked Sendable {
         for machine in shards.machines { machine.settings = settings }
     }
 
-    /// Topics were created, deleted or extended.
-    /// - Parameter deleted: the names of deleted topics, which new topics may have taken since.
-    func topicsChanged(_ names: NameSet, deleted: NameSet) {
+    func metadataChanged(_ delta: MetadataDelta) {
+        // New topics may have taken the names of deleted ones.
+        let deleted = NameSet(delta.deletedTopics.values.map(\.name))
+        let names = deleted.union(delta.topics.keys.compactMap { core.metadata.topics[$0]?.name })
+        if names.isEmpty { return }
         surroundings.noteChange()
         for machine in shards.machines { machine.topicsChanged(names) }
         if !deleted.isEmpty { shards.submitToAll(.forgetTopics(deleted)) }
     }
+
+    func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
+
+    func end() { shards.end() }
 }
 
 extension SettingValues {

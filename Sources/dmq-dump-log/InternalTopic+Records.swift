@@ -19,12 +19,7 @@ import RecordFormat
 //                                  int64 last update, int64 start; flexible from 1 on, with tags 0 int64
 //                                  previous producer ID, 1 int64 next producer ID, 2 int16 client version
 
-/// A topic in which brokers keep their own state.
-enum InternalTopic: String {
-    case consumerOffsets = "__consumer_offsets"
-    case transactionState = "__transaction_state"
-    case clusterMetadata = "__cluster_metadata"
-
+extension InternalTopic {
     /// Nil when the log at `logPath` is of no such topic, by its directory's name.
     init?(logPath: String) {
         // A snapshot of the metadata log, wherever it lies.
@@ -35,7 +30,7 @@ enum InternalTopic: String {
         let directory = LogLayout.parent(of: logPath)
         let name = directory.split(separator: "/").last.map(String.init) ?? directory
         guard let parsed = LogLayout.parse(directoryName: name) else { return nil }
-        self.init(rawValue: parsed.partition.topic)
+        self.init(name: parsed.partition.topic)
     }
 
     /// What a record says, nil where it is not understood: then its bytes are shown.
@@ -76,7 +71,7 @@ enum InternalTopic: String {
         case .consumerOffsets where isGroup: content = value.group(valueVersion)
         case .consumerOffsets: content = value.committedOffset(valueVersion)
         case .transactionState: content = value.transaction(valueVersion)
-        case .clusterMetadata: content = nil
+        case .shareGroupState, .clusterMetadata: content = nil
         }
         return content.map { decoded(name, .object([DumpField("version", valueVersion)] + $0)) }
     }

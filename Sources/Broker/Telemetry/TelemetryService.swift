@@ -4,8 +4,13 @@ internal import RecordFormat
 internal import Settings
 internal import SystemIO
 
-/// A lane's part of the export: samples requests, and matches clients with the subscriptions to metrics.
-final class LaneTelemetry {
+/// A lane's part of the export to OpenTelemetry: samples requests, and matches clients with the subscriptions
+/// to metrics. Runs only on a node with `dmq.otlp.endpoint`.
+final class TelemetryService: LaneService {
+    static let apis = TelemetryHandlers.served
+
+    private unowned let broker: BrokerLane
+    /// Shared by all lanes.
     let node: NodeTelemetry
     /// For the metrics of clients.
     let decompressor: Decompressor
@@ -17,11 +22,28 @@ final class LaneTelemetry {
 
     private static let sampleScale: UInt64 = 1 << 40
 
-    init(_ node: NodeTelemetry, _ settings: SettingValues, seed: UInt64 = SystemRandom.seed()) {
-        generator = SeededGenerator(seed: seed)
+    init?(_ broker: BrokerLane) {
+        let core = broker.core
+        let shared = broker.siblings.first.serviceIfRunning(TelemetryService.self)?.node
+        guard let node = shared ?? NodeTelemetry(core.configuration, clusterID: core.clusterID, core.logger)
+        else { return nil }
+        self.broker = broker
         self.node = node
+        generator = SeededGenerator(seed: SystemRandom.seed())
+        let settings = core.settings
         decompressor = Decompressor(maximumByteCount: settings[BrokerSettings.telemetryBytes])
         sampledCount = UInt64(settings[BrokerSettings.otlpSampleRatio] * Double(Self.sampleScale))
+    }
+
+    var threads: (any ServiceThreads)? { node }
+
+    func begin() {
+        updateSubscriptions()
+        if broker.index == 0 { node.scheduleMetrics(of: broker.siblings) }
+    }
+
+    func metadataChanged(_ delta: MetadataDelta) {
+        if delta.configurations.contains(where: { $0.type == .clientMetrics }) { updateSubscriptions() }
     }
 
     /// Nil unless the request is sampled. Those of other nodes, which never pause, are not.
@@ -29,7 +51,8 @@ final class LaneTelemetry {
         caller.nodeID == nil && generator.chance(sampledCount, in: Self.sampleScale) ? RequestSpan() : nil
     }
 
-    func updateSubscriptions(_ core: LaneCore) {
+    private func updateSubscriptions() {
+        let core = broker.core
         subscriptionVersion += 1
         subscriptions = []
         for resource in core.metadata.configurations.resources where resource.type == .clientMetrics {

@@ -2,24 +2,35 @@ internal import Base
 internal import Coordinators
 internal import KafkaProtocol
 internal import RecordFormat
+internal import Replication
 internal import Settings
 
 /// The transaction coordinators of one lane: one for each partition of `__transaction_state` that the lane
 /// owns and this broker leads.
-final class TransactionCoordinators: @unchecked Sendable {
-    // @unchecked: touched on its lane only.
+final class TransactionService: LaneService {
+    static let apis =
+        TransactionHandlers.served + TransactionOffsetHandlers.served + MarkerHandlers.served
+        + TransactionDescriptionHandlers.served
 
     private let core: LaneCore
     let shards: CoordinatorShards<TransactionMachine>
+    /// For the transactional records that the partitions of this lane receive.
+    let verifier: TransactionVerifier
 
-    /// - Parameter deliver: writes the markers that the coordinators order.
-    init(_ core: LaneCore, deliver: @escaping MarkerWriter.Delivery) {
+    init(_ broker: BrokerLane) {
+        let core = broker.core
         self.core = core
-        shards = CoordinatorShards(of: GroupPartition.transactionsTopic) { partition in
+        let deliver: MarkerWriter.Delivery = { [unowned broker] end, partitions, done in
+            MarkerClient(broker: broker).write(end, to: partitions, done: done)
+        }
+        shards = CoordinatorShards(of: .transactionState) { partition in
             CoordinatorShard(
                 partition, codec: .none, core: core,
                 make: { TransactionMachine(core.settings.transactions) },
                 carryOut: { order, shard in MarkerWriter(order, shard, core, deliver).start() })
+        }
+        verifier = TransactionVerifier(core) { [unowned broker] partitions, adds, done in
+            TransactionClient(broker: broker).ask(about: partitions, adds: adds, done: done)
         }
     }
 
@@ -27,6 +38,10 @@ final class TransactionCoordinators: @unchecked Sendable {
         let settings = core.settings.transactions
         for machine in shards.machines { machine.settings = settings }
     }
+
+    func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
+
+    func end() { shards.end() }
 }
 
 extension SettingValues {

@@ -1,0 +1,293 @@
+internal import Base
+internal import ClusterMetadata
+internal import LogStorage
+internal import NodeLinks
+internal import RaftController
+internal import RecordFormat
+internal import Replication
+internal import Settings
+internal import Synchronization
+internal import SystemIO
+internal import Transport
+
+/// A node without its threads and ports: log directories, lanes, services and the controller, and the steps
+/// that start and stop them. `BrokerNode` runs it in a process, and the cluster simulation on one thread.
+///
+/// | step | called | result |
+/// | --- | --- | --- |
+/// | `init` | before the lanes run | the log directories are open |
+/// | `start` | on the first lane | the node takes part in the quorum, and learns the metadata |
+/// | `recoverLogs` | on a thread that may wait | the logs are checked and repaired |
+/// | `serve` | on the first lane | the lanes have their logs and answer clients |
+/// | `leaveCluster` | on any thread | other brokers lead this node's partitions |
+final class NodeAssembly: @unchecked Sendable {
+    // @unchecked: the variables are touched on the first lane only.
+
+    /// The services of every node, in the order in which a lane calls them.
+    static var services: [any LaneService.Type] {
+        [
+            GroupService.self,
+            TransactionService.self,
+            LeaseService.self,
+            TelemetryService.self,
+            ConsumerLagReader.self,
+            AuditTopic.self,
+        ]
+    }
+
+    /// What a process takes from the operating system, and a simulation replaces.
+    struct Platform {
+        /// The event loops, with their clock and their way to connect to other nodes.
+        let lanes: [Lane]
+        let fileSystem: any FileSystem
+        /// Makes the queue through which a lane writes to `fileSystem`.
+        let makeAppendQueue: (Lane) throws(IOError) -> any AppendQueue
+        let workers: BlockingWork
+        let copier: ReplicaCopier
+        let resolver: NameResolver
+    }
+
+    let configuration: BrokerConfiguration
+    let store: LogStore
+    let lanes: BrokerLanes
+    let controller: ControllerAccess
+    let settings: NodeSettings
+    /// What all lanes know about logins.
+    let authentication = AuthenticationGate.Shared()
+    private let platform: Platform
+    private let logger: Logger
+    private let bootstrapWatch: BootstrapWatch
+    private let serving = Atomic(false)
+    private var isolation: Isolation?
+
+    /// Whether clients are answered: not while the node waits for its cluster, or recovers its logs.
+    var isServing: Bool { serving.load(ordering: .acquiring) }
+
+    // MARK: Assembly
+
+    init(
+        _ configuration: BrokerConfiguration, on platform: Platform, services: [any LaneService.Type],
+        logger: Logger
+    ) throws(BrokerStartError) {
+        self.configuration = configuration
+        self.platform = platform
+        self.logger = logger
+        do {
+            store = try LogStore(
+                configuration.logStore, fileSystem: platform.fileSystem,
+                timeSource: platform.lanes[0].timeSource, logger: logger, newID: DirectoryFormat.newID)
+        } catch {
+            throw .directories(error)
+        }
+        lanes = BrokerLanes(platform.lanes)
+        controller = ControllerAccess(platform.lanes)
+        settings = NodeSettings(
+            configuration, copier: platform.copier,
+            hostLimits: HostLimits(platform.lanes[0], platform.resolver, logger), logger: logger)
+        bootstrapWatch = BootstrapWatch(logger.named("broker"))
+        do {
+            try addLanes()
+        } catch {
+            throw .system(error)
+        }
+        lanes.host(services)
+        lanes.first.settingsChanged = { [settings] in settings.update($0, $1) }
+    }
+
+    private func addLanes() throws(IOError) {
+        let shared = BrokerLane.Shared(
+            controller: controller, accessPolicy: configuration.accessPolicy,
+            quotaMeters: QuotaMeters(
+                windowCount: configuration.settings[BrokerSettings.quotaWindows],
+                windowSeconds: configuration.settings[BrokerSettings.quotaWindowSeconds]),
+            copier: platform.copier, workers: platform.workers)
+        for lane in platform.lanes {
+            let logLane = LogLane(
+                queue: try platform.makeAppendQueue(lane), timeSource: lane.timeSource,
+                seed: SystemRandom.seed())
+            let logs = LogManager(store: store, lane: logLane)
+            let replicas = ReplicaManager(
+                logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)
+            let peers = PeerLinks(
+                lane, configuration.links.logging(to: logger),
+                controllers: configuration.controllerLinks.logging(to: logger), platform.resolver,
+                seed: SystemRandom.seed())
+            let core = LaneCore(
+                configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
+                peers: peers, topicNumbers: lanes.topicNumbers, logger: logger)
+            let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
+            try broker.attach()
+            lanes.add(broker)
+        }
+    }
+
+    /// Makes, for each lane, the handler of the requests that arrive at a listener.
+    func routers(listener: String) -> @Sendable (Lane) -> any FrameHandler {
+        { [lanes, bootstrapWatch, authentication] lane in
+            RequestRouter(
+                broker: lanes.all[lane.index], listener: listener, bootstrapWatch: bootstrapWatch,
+                authentication)
+        }
+    }
+
+    // MARK: Start
+
+    /// Opens the metadata log, takes part in the quorum and registers the broker. On the first lane.
+    ///
+    /// - Parameters:
+    ///   - ports: that the listeners are bound to, by their names.
+    ///   - gaveUp: called once when the node cannot continue without a log directory that has failed.
+    ///   - joined: called with the metadata for `recoverLogs` if they are not returned. That takes until
+    ///     enough other nodes run.
+    /// - Returns: the metadata for `recoverLogs`, if the node needs no other node for them.
+    func start(
+        ports: [String: UInt16], gaveUp: @escaping @Sendable () -> Void,
+        joined: @escaping (MetadataImage) -> Void
+    ) throws(ControllerError) -> MetadataImage? {
+        let host = try startController(ports)
+        var registration = registration(ports)
+        let ownMetadata = try host.start(registering: registration)
+        startWatches(gaveUp: gaveUp)
+        if let ownMetadata { return ownMetadata }
+        // A controller without a broker has no logs to recover.
+        guard configuration.roles.contains(.broker) else { return MetadataImage() }
+        // The broker is fenced until its logs are recovered, even if this node's controller decides about it.
+        registration.isAlive = false
+        host.membership.join(registration) { image in
+            if let image { joined(image) }
+        }
+        return nil
+    }
+
+    private func startController(_ ports: [String: UInt16]) throws(ControllerError) -> ControllerHost {
+        let feed = MetadataFeed(lanes.all.map { lane in { change in lane.perform { $0.take(change) } } })
+        let endpoint = configuration.controllerEndpoint(hostName: Machine.hostName) { ports[$0] }.map {
+            KRaftVoter.Endpoint(name: $0.name, host: $0.address.host, port: $0.address.port)
+        }
+        let host = try ControllerHost(
+            lanes.first.core, feed: feed, endpoints: endpoint.map { [$0] } ?? [], workers: platform.workers,
+            logger: logger)
+        controller.start(host)
+        if !configuration.security.listeners.isEmpty { try loadStartupUsers(host) }
+        return host
+    }
+
+    /// Nodes that use SASL authenticate each other before they have a quorum.
+    private func loadStartupUsers(_ host: ControllerHost) throws(ControllerError) {
+        do throws(MetadataLogError) {
+            let (credentials, end) = try host.controller.localCredentials()
+            authentication.users.take(ScramUsers.Startup(credentials: credentials, endOffset: end))
+        } catch {
+            throw .log(error)
+        }
+    }
+
+    private func registration(_ ports: [String: UInt16]) -> RegisterBroker {
+        let endpoints = configuration.endpoints(hostName: Machine.hostName) { ports[$0] }.map {
+            NodeEndpoint(
+                name: $0.name, host: $0.address.host, port: $0.address.port,
+                securityProtocol: configuration.securityProtocol(of: $0.name).number)
+        }
+        var command = RegisterBroker(
+            brokerID: configuration.nodeID, incarnationID: DirectoryFormat.newID(), endpoints: endpoints,
+            rack: configuration.settings[BrokerSettings.rack],
+            directories: store.onlineDirectories.compactMap(\.properties.directoryID), isAlive: true,
+            wasShutDownCleanly: false)
+        command.describeLastRun(store, configuration.settings)
+        return command
+    }
+
+    /// Starts what a node needs even while it waits for its cluster.
+    private func startWatches(gaveUp: @escaping @Sendable () -> Void) {
+        let core = lanes.first.core
+        settings.updateConnectionLimits()
+        isolation = Isolation(lanes, platform.fileSystem)
+        isolation?.start()
+        DirectoryWatch(core, controller, gaveUp: gaveUp).start()
+        NodeTLSWatch(configuration.security.tls.sources, core.lane, platform.workers, logger).start()
+        for tokens in configuration.security.tokens.values {
+            _ = authentication.keys.load(tokens, for: nil, core) {}
+        }
+    }
+
+    /// Recovers the logs that the node has according to `image`. Waits for the disks.
+    /// - Parameter run: runs jobs, side by side if it can, and returns when all have ended.
+    func recoverLogs(_ image: MetadataImage, run: ([@Sendable () -> Void]) -> Void) -> [RecoveredPartition] {
+        let values = configuration.settings
+        // Asked for each partition, and parsed once for each topic.
+        let known = Locked<[String: LogConfiguration]>([:])
+        let directories = PartitionDirectories(image, nodeID: configuration.nodeID) { name, own in
+            if let found = known.withLock({ $0[name] }) { return found }
+            let count = image.topics[name]?.partitions.first?.replicas.count ?? 1
+            let parsed = TopicSettingValues(broker: values, own: own, replicationFactor: max(count, 1))
+                .logConfiguration
+            known.withLock { $0[name] = parsed }
+            return parsed
+        }
+        return store.recoverLogs(
+            choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID, run: run)
+    }
+
+    /// Hands the logs to their lanes, which follow the metadata from then on. On the first lane.
+    ///
+    /// - Parameters:
+    ///   - image: the metadata by which the logs were recovered.
+    ///   - cleaner: nil if compaction is switched off. It reports its results with `compact`.
+    ///   - done: called on the first lane when all lanes serve; not if the node stops before.
+    func serve(
+        _ recovered: [RecoveredPartition], _ image: MetadataImage, cleaner: LogCleaner?,
+        done: @escaping @Sendable () -> Void = {}
+    ) {
+        guard let host = controller.host else { return }
+        let current = host.currentMetadata
+        let logs = Dictionary(grouping: recovered) { lanes.placement.lane(of: $0.opening.partition) }
+        for lane in lanes.all {
+            lane.perform { [self] lane in
+                for log in logs[lane.index] ?? [] { lane.adopt(log) }
+                lane.begin(image, thenTake: current)
+                resumeMoves(on: lane)
+                lane.core.cleaner = cleaner
+                LaneMaintenance(lane, workers: lane.workers).start()
+            }
+        }
+        // Follows on each lane behind what was submitted above.
+        host.publish(since: current.image)
+        LaneBarrier.wait(for: platform.lanes, then: platform.lanes[0]) { [self] in
+            serving.store(true, ordering: .releasing)
+            controller.host?.membership.serve()
+            done()
+        }
+    }
+
+    /// Continues moves between log directories that the last stop interrupted.
+    private func resumeMoves(on lane: BrokerLane) {
+        for move in store.interruptedMoves where lanes.owner(of: move.partition) === lane {
+            _ = lane.mover.move(move.partition, to: move.targetPath)
+        }
+    }
+
+    /// Has a lane take over what the cleaner has compacted, and offer its logs again. On any thread.
+    func compact(onLane index: Int) { lanes.all[index].perform { $0.core.compact() } }
+
+    // MARK: Stop
+
+    /// Hands over what this node leads while it still answers requests (controlled shutdown).
+    ///
+    /// - Parameters:
+    ///   - milliseconds: how long the controller may take.
+    ///   - done: called once, on any thread.
+    func leaveCluster(atMost milliseconds: Int64, done: @escaping @Sendable () -> Void) {
+        lanes.start { lane, calm in
+            lane.handover.begin(calm)
+        } then: { [lanes, controller] in
+            controller.perform { host in
+                guard let host else { return done() }
+                host.membership.leave(atMost: milliseconds) {
+                    // The only voter has no successor.
+                    if !host.controller.isOnlyVoter { host.controller.resign() }
+                    lanes.start({ lane, quiet in lane.handover.awaitQuiet(quiet) }, then: done)
+                }
+            }
+        }
+    }
+}

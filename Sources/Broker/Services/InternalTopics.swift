@@ -1,0 +1,74 @@
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import RaftController
+internal import RecordFormat
+internal import Settings
+
+/// The internal topics that a broker creates for its services. Metadata responses mark them as internal, and
+/// clients can neither write to them nor delete their records.
+enum InternalTopics {
+    /// The settings that an internal topic is created with. All of these topics are compacted.
+    private struct Definition: Sendable {
+        let topic: InternalTopic
+        let partitionCount: BrokerSetting<Int>
+        let replicationFactor: BrokerSetting<Int16>
+        let segmentBytes: BrokerSetting<Int>
+        let compression: String
+        /// Nil, or a value of 0: as for other topics.
+        var minimumInSyncReplicas: BrokerSetting<Int>?
+    }
+
+    private static let definitions = [
+        Definition(
+            topic: .consumerOffsets, partitionCount: BrokerSettings.offsetsPartitions,
+            replicationFactor: BrokerSettings.offsetsReplicationFactor,
+            segmentBytes: BrokerSettings.offsetsSegmentBytes, compression: "producer"),
+        Definition(
+            topic: .transactionState, partitionCount: BrokerSettings.transactionPartitions,
+            replicationFactor: BrokerSettings.transactionReplicationFactor,
+            segmentBytes: BrokerSettings.transactionSegmentBytes, compression: "uncompressed",
+            minimumInSyncReplicas: BrokerSettings.transactionMinimumInSync),
+    ]
+
+    static func contains(_ name: String) -> Bool {
+        // Each produce request asks, and comparing whole names costs far more.
+        if name.utf8.first != UInt8(ascii: "_") { return false }
+        return definitions.contains { $0.topic.name == name }
+    }
+
+    /// The definition of a topic that is created automatically; internal topics have settings of their own.
+    static func new(_ name: String, _ core: LaneCore) -> CreateTopics.NewTopic {
+        guard let definition = definitions.first(where: { $0.topic.name == name }) else {
+            return CreateTopics.NewTopic(name: name)
+        }
+        let settings = core.settings
+        var configuration: [String: String?] = [
+            "cleanup.policy": "compact", "compression.type": definition.compression,
+            "segment.bytes": "\(settings[definition.segmentBytes])",
+        ]
+        if let minimum = definition.minimumInSyncReplicas, settings[minimum] > 0 {
+            configuration["min.insync.replicas"] = "\(settings[minimum])"
+        }
+        return CreateTopics.NewTopic(
+            name: name, partitionCount: Int32(clamping: settings[definition.partitionCount]),
+            replicationFactor: initialFactor(settings[definition.replicationFactor], core),
+            configuration: configuration)
+    }
+
+    /// By default three, or one for each broker if there are fewer.
+    private static func initialFactor(_ set: Int16, _ core: LaneCore) -> Int16 {
+        if !BrokerConfiguration.copiesPartitions || !core.metadata.copiesPartitions { return 1 }
+        if set > 0 { return set }
+        return Int16(clamping: min(GrowReplicas.usualFactor, max(1, core.metadata.brokers.unfenced.count)))
+    }
+
+    /// The command that adds replicas as brokers join, with the factors that internal topics grow to.
+    static func growReplicas(_ settings: SettingValues, joined: Int32?) -> GrowReplicas {
+        var command = GrowReplicas(joined: joined)
+        for definition in definitions {
+            let factor = Int(settings[definition.replicationFactor])
+            command.internalFactors[definition.topic.name] = factor > 0 ? factor : GrowReplicas.usualFactor
+        }
+        return command
+    }
+}

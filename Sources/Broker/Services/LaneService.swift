@@ -1,0 +1,65 @@
+internal import ClusterMetadata
+internal import Replication
+
+/// A feature that a node hosts beside the data path, such as consumer groups or leases.
+///
+/// `NodeAssembly.services` lists them. Each lane creates its own instance and calls it on its thread, in the
+/// order of that list:
+///
+///     init → begin → settingsChanged, metadataChanged, roleChanged, in any order → end
+///
+/// None of these is called for a record or a request, so a service costs produce and fetch nothing. A service
+/// must not wait: it has the lane's timers, `BlockingWork` for disks, and `TopicWriter` for records.
+protocol LaneService: AnyObject {
+    /// The APIs that the service adds. Their handlers find the instance with `BrokerLane.service`.
+    ///
+    /// If the first lane has no instance, ApiVersions omits them. Clients can send them anyway, so the
+    /// handlers of such a service use `BrokerLane.serviceIfRunning`.
+    static var apis: [ServedAPI] { get }
+
+    /// Called before the lanes run, for the first lane first. All lanes exist, but have no metadata yet.
+    ///
+    /// - Parameter broker: owns the instance, so a reference to it must be `unowned`.
+    /// - Returns: nil if the service is switched off, or needs no instance on this lane.
+    init?(_ broker: BrokerLane)
+
+    /// The lane has its first metadata and settings. `roleChanged` follows for each of its replicas.
+    func begin()
+
+    /// `LaneCore.settings` has changed.
+    func settingsChanged()
+
+    /// `LaneCore.metadata` has changed, and the lane's replicas have their new roles.
+    func metadataChanged(_ delta: MetadataDelta)
+
+    /// A replica of this lane was assigned a role, which may be the one that it had.
+    func roleChanged(_ change: RoleChange)
+
+    /// The node stops: answers the requests that wait, so that their connections can close.
+    ///
+    /// Called again when the lane ends, for requests that have arrived since. A node that stops early calls
+    /// it without `begin`.
+    func end()
+
+    /// Threads that the service has started for the whole node. Read from the first lane's instance.
+    var threads: (any ServiceThreads)? { get }
+}
+
+extension LaneService {
+    static var apis: [ServedAPI] { [] }
+    func begin() {}
+    func settingsChanged() {}
+    func metadataChanged(_ delta: MetadataDelta) {}
+    func roleChanged(_ change: RoleChange) {}
+    func end() {}
+    var threads: (any ServiceThreads)? { nil }
+}
+
+/// The threads of a service. The thread that stops the node calls both methods, which may wait.
+protocol ServiceThreads: Sendable {
+    /// Ends the threads that wait for answers of lanes.
+    func finishBeforeLanes()
+
+    /// Ends the other threads, when the logs are closed.
+    func finishAfterLanes()
+}
