@@ -321,9 +321,10 @@ final class ReplicaChecker {
                 if let offset = undeleted.values.map(\.offset).min() {
                     fail("b\(broker.id): \(partition) keeps record \(offset), whose key was deleted")
                 }
-                for last in newest.values
-                where last.hasValue && found.all.indices.contains(last.offset)
-                    && found.all[last.offset] == nil
+                // A replica that keeps a deleted key is to blame, not the others that have removed it.
+                for (key, last) in newest
+                where last.hasValue && last.offset >= deletions[index][key] ?? 0
+                    && found.all.indices.contains(last.offset) && found.all[last.offset] == nil
                 {
                     fail(
                         "b\(broker.id): \(partition) has lost record \(last.offset), the newest with its key")
