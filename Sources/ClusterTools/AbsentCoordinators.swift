@@ -1,10 +1,11 @@
 public import DMQClient
+internal import RecordFormat
 
 /// Tells that a list of groups or transactions is incomplete: while a coordinator is down, no other broker
 /// knows its groups.
 public enum AbsentCoordinators {
-    public static let ofGroups = "__consumer_offsets"
-    public static let ofTransactions = "__transaction_state"
+    public static let ofGroups = InternalTopic.consumerOffsets.name
+    public static let ofTransactions = InternalTopic.transactionState.name
 
     /// Warns of each reason why a list is incomplete.
     /// - Parameters:

@@ -27,7 +27,7 @@ public struct LoadedMetadata: Sendable {
 /// `__cluster_metadata-0`: the log that holds the cluster's metadata, with its snapshots. Owned by the
 /// controller's lane.
 public final class MetadataLog {
-    public static let topic = "__cluster_metadata"
+    @inlinable public static var topic: String { InternalTopic.clusterMetadata.name }
     public static let partition = TopicPartition(topic: topic, partition: 0)
 
     /// The settings of the metadata log: no retention by time or size, because only records covered by a

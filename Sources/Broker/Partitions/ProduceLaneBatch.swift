@@ -43,6 +43,8 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     private let home: BrokerLane
     /// The lane of the partitions.
     let owner: BrokerLane
+    /// The owner's verifier of transactions, looked up once.
+    private let verifier: TransactionVerifier
     /// Nil between requests. Not part of `produce`, because both lanes read it while the owner changes that.
     private var operation: ProduceOperation?
     private var produce = Produce()
@@ -58,6 +60,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     init(home: BrokerLane, owner: BrokerLane) {
         self.home = home
         self.owner = owner
+        verifier = owner.service(TransactionService.self).verifier
     }
 
     /// Begins to serve a request.
@@ -108,7 +111,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         // Count the loop itself: an append can acknowledge earlier parts, which must not report early.
         produce.waitingCount += 1
         for index in parts.indices where !parts[index].isAnswered { append(index) }
-        owner.verifier.ask()
+        verifier.ask()
         finishOne()
     }
 
@@ -219,7 +222,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             sequence: header.baseSequence,
             speech: TransactionVersion(produceVersion: produce.options.version))
         produce.waitingCount += 1
-        owner.verifier.confirm(append, at: leader) { [self] confirmation in
+        verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
             // The request has timed out, and the client will retry it.
             if produce.isCancelled { return parts[index].take(ProduceAnswer(.requestTimedOut)) }

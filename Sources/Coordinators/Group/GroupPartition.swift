@@ -1,9 +1,5 @@
 /// Maps a group ID or transactional ID to a partition of the coordinator's internal topic.
 public enum GroupPartition {
-    /// The names of Kafka's internal topics for groups and for transactions.
-    public static let offsetsTopic = "__consumer_offsets"
-    public static let transactionsTopic = "__transaction_state"
-
     /// The partition for a group ID or transactional ID, computed from Java's string hash as in Kafka.
     ///
     /// - Parameter count: the number of partitions of the topic, at least 1.
