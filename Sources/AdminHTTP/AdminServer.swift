@@ -75,7 +75,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
                 do throws(IOError) {
                     thread = try JoinableThread(name: "http") { [self] in run() }
                 } catch {
-                    logger.log(.error, "no thread for HTTP", [LogField("reason", error)])
+                    logger.log(.error, "HTTP thread cannot be started", [LogField("reason", error)])
                     return .tooManyConnections
                 }
             }
@@ -262,7 +262,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             socket = try node.connect(
                 listener: connection.listener, local: local, peer: connection.socket.socketAddress,
                 peerSubject: connection.socket.peerSubject)
-            try socket.setPatience(milliseconds: settings.requestMilliseconds.multipliedSaturated(by: 2))
+            try socket.setTimeout(milliseconds: settings.requestMilliseconds.multipliedSaturated(by: 2))
         } catch {
             throw .unavailable("The node cannot take a request now: \(error).", hint: "Try again later.")
         }

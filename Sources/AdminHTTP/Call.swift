@@ -31,10 +31,10 @@ struct Call {
     var timestamp: Int64 { server.timeSource.wallClockMilliseconds() }
 
     /// How long the node may take to answer, in milliseconds.
-    var patience: Int32 { Int32(clamping: server.settings.requestMilliseconds) }
+    var timeoutMilliseconds: Int32 { Int32(clamping: server.settings.requestMilliseconds) }
 
     /// How long to wait for a response: the node reports its own time-out before that.
-    var answerMilliseconds: Int64 { 2 * Int64(patience) }
+    var answerMilliseconds: Int64 { 2 * Int64(timeoutMilliseconds) }
 
     /// Asks the node by Kafka's protocol, as a client would, and waits for the answer.
     func ask<Request: RequestMessage>(

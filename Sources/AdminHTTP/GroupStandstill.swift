@@ -26,15 +26,15 @@ enum GroupStandstill: String, CaseIterable {
         var lag: Int64 { GroupLag.recordCount(committed: Offset(offset), end: Offset(endOffset)) }
     }
 
-    /// Whether a commit and the next record are both older than `patience`: a group that works through its
-    /// records commits meanwhile, and one that waits for records has no old one before it.
-    static func isStill(_ progress: Progress, now: Int64, patience: Int64) -> Bool {
+    /// Whether a commit and the next record are both older than `stallMilliseconds`: a group that works
+    /// through its records commits meanwhile, and one that waits for records has no old one before it.
+    static func isStill(_ progress: Progress, now: Int64, stallMilliseconds: Int64) -> Bool {
         guard progress.lag > 0 else { return false }
         if progress.offset < progress.startOffset { return true }
         guard let committed = progress.committedMilliseconds, let next = progress.nextMilliseconds else {
             return false
         }
-        return now.subtractingSaturated(max(committed, next)) >= patience
+        return now.subtractingSaturated(max(committed, next)) >= stallMilliseconds
     }
 
     /// - Parameter group: nil if it is not known.

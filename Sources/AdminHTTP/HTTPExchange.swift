@@ -73,7 +73,7 @@ final class HTTPExchange: @unchecked Sendable {
         receivedByteCount += count
         if isTooLong {
             body = []
-            return receivedByteCount <= bodyLimit * Self.patience
+            return receivedByteCount <= bodyLimit * Self.discardLimitFactor
         }
         guard let bytes = call.bytes else { return true }
         body.append(
@@ -86,7 +86,7 @@ final class HTTPExchange: @unchecked Sendable {
 
     /// A body that is too long is read to its end, so that its sender can be told, up to so many times the
     /// limit.
-    private static let patience = 8
+    private static let discardLimitFactor = 8
 
     var isTooLong: Bool { receivedByteCount > bodyLimit }
 

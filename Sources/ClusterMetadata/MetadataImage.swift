@@ -19,19 +19,19 @@ public enum MetadataImageError: Error, Hashable, Sendable, CustomStringConvertib
 
     public var description: String {
         switch self {
-        case .topicExists(let name, let id): "topic \(name) (\(id)) is made a second time"
-        case .unknownTopic(let id): "a record is about a topic \(id) that does not exist"
-        case .unknownTopicName(let name): "a record is about a topic \(name) that does not exist"
+        case .topicExists(let name, let id): "topic \(name) (\(id)) is created twice"
+        case .unknownTopic(let id): "a record refers to a topic \(id) that does not exist"
+        case .unknownTopicName(let name): "a record refers to a topic \(name) that does not exist"
         case .unknownPartition(let id, let number):
-            "a record is about partition \(number) of topic \(id), which does not exist or does not "
+            "a record refers to partition \(number) of topic \(id), which does not exist or does not "
                 + "follow the topic's last one"
-        case .unknownBroker(let id): "a record is about broker \(id), which is not registered"
+        case .unknownBroker(let id): "a record refers to broker \(id), which is not registered"
         case .staleBrokerEpoch(let id, let found, let expected):
-            "a record is about epoch \(found) of broker \(id), which has epoch \(expected)"
+            "a record refers to epoch \(found) of broker \(id), which has epoch \(expected)"
         case .unsupportedMetadataVersion(let level):
             "metadata.version \(level) is not supported, only \(MetadataVersion.oldest) to "
                 + "\(MetadataVersion.newest); upgrade this node to a release that supports it"
-        case .sessionExists(let id): "session \(id) begins a second time"
+        case .sessionExists(let id): "session \(id) is created twice"
         case .unknownSession(let id): "a record is bound to session \(id), which does not exist"
         case .malformedCoordination(let name):
             "a record about \"\(name)\" is no session, lease or key as this release knows them; if a newer "

@@ -69,7 +69,7 @@ public enum MetadataSnapshotError: Error, Hashable, Sendable, CustomStringConver
         switch self {
         case .batch(let error): "\(error)"
         case .missingHeader: "the snapshot does not begin with its header"
-        case .missingFooter: "the snapshot has no footer: it is not whole"
+        case .missingFooter: "the snapshot has no footer: it is incomplete"
         case .afterFooter(let offset): "something follows the snapshot's footer at offset \(offset)"
         }
     }

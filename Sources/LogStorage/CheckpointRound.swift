@@ -109,7 +109,7 @@ extension PartitionLog {
     /// nil if the log has never held a record, its directory is offline, or a full disk has interrupted a
     /// truncation.
     fileprivate func beginCheckpoint() -> CheckpointPart? {
-        guard directory.failure == nil, birth == nil else { return nil }
+        guard directory.failure == nil, pendingCreation == nil else { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {

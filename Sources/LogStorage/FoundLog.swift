@@ -40,7 +40,7 @@ extension LogStore {
         let metadata = try PartitionMetadata.read(ofLog: found.path, found.opened.directory.fileSystem)
         guard let metadata, let topicID, metadata.topicID != topicID else { return metadata }
         let (high, low) = SystemRandom.identifier()
-        try setAside(found, "it is of another topic of that name", UniqueID(high: high, low: low))
+        try setAside(found, "it belongs to another topic with the same name", UniqueID(high: high, low: low))
         return nil
     }
 
@@ -74,7 +74,7 @@ extension LogStore {
         let directory = found.opened.directory
         let name = LogLayout.directoryName(found.partition, .stray, id: (id.high, id.low))
         logger.log(
-            .warn, "log set aside: it is of no partition that the cluster knows",
+            .warn, "stray log renamed: its partition is not in the cluster metadata",
             [LogField("path", found.path), LogField("newName", name), LogField("reason", reason)])
         let names = try directory.fileSystem.openDirectory(directory.path)
         found.opened.checkpoints.remove(found.partition)

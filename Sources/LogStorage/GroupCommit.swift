@@ -44,7 +44,7 @@ final class GroupCommit: AppendCompletionHandler {
     private(set) var mayDelaySync = false
     private var isFlushNoted = false
     /// Whether `writtenEndOffset` has advanced since the log was last notified.
-    private var hasNews = false
+    private var hasUnreportedWrites = false
     /// The error of a write that `append` made because too many bytes were pending. The next `flush` reports
     /// it. Reporting it at once would be too early: the caller of `append` does not know its offsets yet.
     private var earlyFailure: IOError?
@@ -52,7 +52,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// The queue that runs asynchronous writes and syncs; nil after `abandon`. The queue retains this object
     /// while requests are in flight, so `abandon` must break the reference cycle or both would leak.
     private var queue: (any AppendQueue)?
-    private let road: AppendMethod
+    private let appendMethod: AppendMethod
     private let owner: any GroupCommitOwner
 
     /// The write in flight and its end offset. Only used with `AppendMethod.queued`.
@@ -89,7 +89,7 @@ final class GroupCommit: AppendCompletionHandler {
 
     init(
         file: any File, position: Int64, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
-        road: AppendMethod, wave: SyncWave, owner: any GroupCommitOwner
+        appendMethod: AppendMethod, wave: SyncWave, owner: any GroupCommitOwner
     ) {
         self.file = file
         pendingPosition = position
@@ -97,7 +97,7 @@ final class GroupCommit: AppendCompletionHandler {
         writtenEndOffset = endOffset
         self.syncedEndOffset = min(syncedEndOffset, endOffset)
         self.queue = queue
-        self.road = road
+        self.appendMethod = appendMethod
         self.wave = wave
         self.owner = owner
     }
@@ -105,7 +105,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Reserves array capacity at the first append instead of in `init`, because most logs are idle.
     private func reserveRoom() {
         pending.reserveCapacity(Self.flushSliceCount)
-        if road == .queued { inFlight.reserveCapacity(Self.flushSliceCount) }
+        if appendMethod == .queued { inFlight.reserveCapacity(Self.flushSliceCount) }
         tickets.reserveCapacity(8)
     }
 
@@ -133,7 +133,9 @@ final class GroupCommit: AppendCompletionHandler {
         queuedEndOffset = endOffset
         if durably { wantSync(mayDelay: mayDelay) }
         // Write now, but leave the sync to `flush`, so that all appends until then share one sync.
-        if road == .direct, pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount {
+        if appendMethod == .direct,
+            pendingByteCount >= Self.flushByteCount || pending.count >= Self.flushSliceCount
+        {
             writeEarly()
         }
         noteFlush()
@@ -175,7 +177,7 @@ final class GroupCommit: AppendCompletionHandler {
     func flush(holdsSync: Bool = false) -> Bool {
         isFlushNoted = false
         guard failure == nil, let queue else { return false }
-        switch road {
+        switch appendMethod {
         case .direct: return flushDirectly(queue, holdsSync)
         case .queued:
             flushThroughQueue(queue)
@@ -196,8 +198,8 @@ final class GroupCommit: AppendCompletionHandler {
         }
         let isHeld = holdsSync && canSync
         if isHeld { isFlushNoted = true } else { syncActiveSegment(queue) }
-        if hasNews {
-            hasNews = false
+        if hasUnreportedWrites {
+            hasUnreportedWrites = false
             owner.groupCommitAdvanced()
         }
         return isHeld
@@ -212,7 +214,7 @@ final class GroupCommit: AppendCompletionHandler {
         pendingPosition += Int64(pendingByteCount)
         writtenEndOffset = queuedEndOffset
         forgetPending()
-        hasNews = true
+        hasUnreportedWrites = true
     }
 
     private func forgetPending() {

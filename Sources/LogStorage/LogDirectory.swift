@@ -87,11 +87,11 @@ public final class LogDirectory: @unchecked Sendable {
     /// Turns preallocation off because the file system lacks it. A full disk then shows only as a failed
     /// write.
     func noteAllocationUnsupported() {
-        let isNews = state.withLock { state in
+        let isFirstReport = state.withLock { state in
             defer { state.supportsAllocation = false }
             return state.supportsAllocation
         }
-        if isNews {
+        if isFirstReport {
             logger.log(
                 .info, "file system cannot allocate in advance, segments grow as they are written",
                 [LogField("path", path)])
@@ -189,11 +189,11 @@ public final class LogDirectory: @unchecked Sendable {
     }
 
     private func noteDescriptorsWanting(_ error: IOError) -> LogError {
-        let isNews = state.withLock { state in
+        let isFirstReport = state.withLock { state in
             defer { state.lacksDescriptors = true }
             return !state.lacksDescriptors
         }
-        if isNews {
+        if isFirstReport {
             logger.log(
                 .warn,
                 error.lacksMapping
@@ -213,11 +213,11 @@ public final class LogDirectory: @unchecked Sendable {
     }
 
     func noteFull() {
-        let isNews = change { state in
+        let isFirstReport = change { state in
             defer { state.room = .none }
             return state.room != .none
         }
-        if isNews {
+        if isFirstReport {
             logger.log(.warn, "log directory full, appends refused", [LogField("path", path)])
         }
     }
@@ -248,14 +248,14 @@ public final class LogDirectory: @unchecked Sendable {
         }
         guard let room else { return }
         if room != .enough { recycledFiles.removeAll() }
-        let news: StaticString =
+        let message: StaticString =
             switch room {
-            case .enough: "log directory has room again"
-            case .reserve: "log directory has less room than its reserve, appends refused"
+            case .enough: "log directory has free space again"
+            case .reserve: "log directory has less free space than its reserve, appends refused"
             case .none: "log directory full, appends refused"
             }
         logger.log(
-            room == .enough ? .info : .warn, news,
+            room == .enough ? .info : .warn, message,
             [
                 LogField("path", path), LogField("availableBytes", space.available),
                 LogField("reserveBytes", reserveByteCount),

@@ -66,7 +66,7 @@ extension LogError: CustomStringConvertible {
         case .directoryOffline(let path, let reason):
             return "log directory \(path) is offline: \(reason); repair the disk and restart the broker"
         case .noSpace(let path):
-            return "no room for appends in log directory \(path); free space, lower retention or add a disk"
+            return "no space for appends in log directory \(path); free space, lower retention or add a disk"
         case .tooManyOpenFiles(let path):
             return
                 "no descriptor or mapping is left for files in log directory \(path); raise the limit of "

@@ -20,7 +20,7 @@ public enum AppendMethod: String, Sendable, CaseIterable {
 public final class LogLane {
     public let queue: any AppendQueue
     public let timeSource: any TimeSource
-    public let road: AppendMethod
+    public let appendMethod: AppendMethod
     let scanContext: ScanContext
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
@@ -42,11 +42,12 @@ public final class LogLane {
     /// Creates a lane without logs.
     /// - Parameter seed: seeds the random jitter that spreads segment rolls over time.
     public init(
-        queue: any AppendQueue, timeSource: any TimeSource, road: AppendMethod = .direct, seed: UInt64 = 0
+        queue: any AppendQueue, timeSource: any TimeSource, appendMethod: AppendMethod = .direct,
+        seed: UInt64 = 0
     ) {
         self.queue = queue
         self.timeSource = timeSource
-        self.road = road
+        self.appendMethod = appendMethod
         scanContext = ScanContext(timeSource: timeSource)
         jitter = SeededGenerator(seed: seed)
         dirtyLogs.reserveCapacity(64)

@@ -71,7 +71,7 @@ public final class LogManager: RecoveryPointKeeper {
         try putAwayLeftover(of: partition)
         let present = store.directory(holding: partition)
         guard let opened = present ?? emptiestDirectory() else {
-            throw .directoryOffline(path: "log.dirs", reason: "no log directory works")
+            throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
         }
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
         let found = FoundLog(partition: partition, path: path, opened: opened)
@@ -267,7 +267,7 @@ public final class LogManager: RecoveryPointKeeper {
                 continue
             }
             do {
-                let isNew = log.birth != nil
+                let isNew = log.pendingCreation != nil
                 let point = try log.close()
                 if !isNew { note(point, of: log) }
                 try log.removeDeletedFiles(all: true)
@@ -275,7 +275,7 @@ public final class LogManager: RecoveryPointKeeper {
                 log.abandon()
                 store.opened(log.directory)?.noteUnclean()
                 logger.log(
-                    .error, "log not closed in order",
+                    .error, "log not closed cleanly",
                     [LogField("partition", log.partition), LogField("reason", error)])
             }
         }

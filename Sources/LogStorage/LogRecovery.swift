@@ -91,7 +91,7 @@ struct LogRecovery {
     /// DeleteRecords advanced the log start offset and a crash then lost unsynced records below that offset.
     private mutating func startAboveEnd() throws {
         logger.log(
-            .warn, "log ends below its start, begun anew",
+            .warn, "log end offset below log start offset, log reset",
             [
                 LogField("path", place.path), LogField("logEndOffset", log.logEndOffset),
                 LogField("logStartOffset", log.logStartOffset),
@@ -242,7 +242,7 @@ struct LogRecovery {
             return true
         } catch {
             logger.log(
-                .warn, "last segment is not as it was left, read again",
+                .warn, "last segment changed since shutdown, recovering it",
                 [LogField("path", segment.filePath), LogField("reason", "\(error)")])
             return try scan(segment, from: nil, next: nil, recoveryPoint)
         }
@@ -261,7 +261,7 @@ struct LogRecovery {
             return true
         } catch let error as LogError {
             logger.log(
-                .warn, "segment at the recovery point is not as it was left, read again",
+                .warn, "segment does not match the recovery point, recovering it",
                 [LogField("path", segment.filePath), LogField("reason", error)])
             return try scan(segment, from: nil, next: next, recoveryPoint)
         }
@@ -378,7 +378,7 @@ struct LogRecovery {
     ) throws {
         let level: LogLevel = facts.end == .invalid || facts.reach != .last ? .warn : .info
         logger.log(
-            level, "log cut at its last sound batch",
+            level, "log truncated after its last valid batch",
             [
                 LogField("path", segment.filePath), LogField("position", position),
                 LogField("cutBytes", fileByteCount - position), LogField("logEndOffset", log.logEndOffset),
@@ -405,7 +405,7 @@ struct LogRecovery {
         let names = try names()
         for base in bases.reversed() {
             logger.log(
-                .warn, "segment that is no part of the log dropped",
+                .warn, "orphaned segment deleted",
                 [LogField("path", place.filePath(.log, base))])
             for kind in LogFileKind.allCases {
                 try SegmentSwap.removeIfPresent(place.filePath(kind, base), fileSystem)

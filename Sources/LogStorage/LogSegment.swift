@@ -160,7 +160,7 @@ final class LogSegment {
             let defect = offsets.damage(logByteCount: byteCount) ?? times.damage()
             if let defect {
                 place.directory.logger.log(
-                    .warn, "index damaged, made anew",
+                    .warn, "index damaged, rebuilt",
                     [LogField("path", filePath), LogField("reason", defect)])
             } else {
                 openedOffsetIndex = offsets

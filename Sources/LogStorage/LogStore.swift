@@ -158,7 +158,7 @@ public final class LogStore: Sendable {
                 case .disk(let reason):
                     leftOut.append((path, reason))
                     self.logger.log(
-                        .error, "log directory left out",
+                        .error, "log directory unusable, skipped",
                         [LogField("path", path), LogField("reason", reason)])
                 }
             }

@@ -60,6 +60,7 @@ struct OffsetOrder {
                 reason: "offset \(expectedOffset - 1) before offset \(header.baseOffset)")
         }
         return Fault(
-            position: position, reason: "offset \(header.baseOffset) where \(expectedOffset) or later is due")
+            position: position,
+            reason: "offset \(header.baseOffset) where \(expectedOffset) or later is expected")
     }
 }

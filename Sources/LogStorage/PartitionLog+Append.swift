@@ -66,7 +66,7 @@ extension PartitionLog {
     /// - Throws: if the batches are rejected; nothing has been appended then.
     public func appendAsLeader(
         _ batches: BufferSlice, leaderEpoch: LeaderEpoch, origin: AppendOrigin = .client,
-        terms: AppendOptions = AppendOptions(), durably: Bool
+        options: AppendOptions = AppendOptions(), durably: Bool
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable()
@@ -75,7 +75,7 @@ extension PartitionLog {
         var batches = batches
         if origin == .client { try recompress(&batches, &summary) }
         if summary.batchCount == 1, let header = summary.header {
-            if let duplicate = try checkProducer(header, of: batches, origin, terms) { return duplicate }
+            if let duplicate = try checkProducer(header, of: batches, origin, options) { return duplicate }
         }
         let logAppendTime = configuration.timestampType == .logAppendTime ? now : .none
         let timestamp = logAppendTime == .none ? summary.maxTimestamp : logAppendTime
@@ -110,7 +110,7 @@ extension PartitionLog {
             nextOffset = header.nextOffset
             position += header.byteCount
         }
-        commit.append(batches, endOffset: nextOffset, durably: durably, mayDelay: terms.mayDelaySync)
+        commit.append(batches, endOffset: nextOffset, durably: durably, mayDelay: options.mayDelaySync)
         noteUnsynced()
         return LogAppendResult(
             firstOffset: firstOffset, lastOffset: nextOffset - 1, logAppendTime: logAppendTime,
@@ -353,20 +353,21 @@ extension PartitionLog {
 
     /// Checks the batch against the producer state. Returns the original result if the batch is a duplicate.
     private func checkProducer(
-        _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ terms: AppendOptions
+        _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ options: AppendOptions
     ) throws(LogError) -> LogAppendResult? {
         guard header.hasProducerID else { return nil }
         do {
             if header.attributes.isControl {
                 if let marker = TransactionMarker(inBatch: batches.bytes, header: header) {
                     try producers.checkMarker(
-                        header, marker: marker, origin: origin, transactionVersion: terms.markerVersion)
+                        header, marker: marker, origin: origin, transactionVersion: options.markerVersion)
                 }
                 return nil
             }
             guard
                 let duplicate = try producers.check(
-                    header, origin: origin, verification: terms.verification, logStartOffset: logStartOffset)
+                    header, origin: origin, verification: options.verification, logStartOffset: logStartOffset
+                )
             else { return nil }
             return LogAppendResult(
                 firstOffset: duplicate.firstOffset, lastOffset: duplicate.lastOffset,

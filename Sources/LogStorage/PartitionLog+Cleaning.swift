@@ -250,7 +250,7 @@ extension PartitionLog {
         logger.log(
             error.isPassing ? .warn : .error,
             error.isPassing
-                ? "compaction put off" : "log not compacted any more until the broker is restarted",
+                ? "compaction postponed" : "log not compacted any more until the broker is restarted",
             [LogField("partition", partition), LogField("path", place.path), LogField("reason", error)])
     }
 

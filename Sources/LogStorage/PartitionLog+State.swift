@@ -18,7 +18,7 @@ extension PartitionLog {
         guard snapshotOffset != offset else { return }
         invariant(
             producers.mapEndOffset <= offset,
-            "what is known of producers goes up to \(producers.mapEndOffset), the log to \(offset)")
+            "the producer state ends at \(producers.mapEndOffset), the log at \(offset)")
         let bytes = ProducerSnapshotFile.encode(producers)
         let path = place.filePath(.producerSnapshot, offset)
         let file = try place.fileSystem.open(path, .createOrOpen)
@@ -130,7 +130,7 @@ extension PartitionLog {
     /// - Parameter point: a recovery point whose indexes and producer snapshot are already durable, or nil.
     func prepareCheckpoint(syncedUpTo point: Offset?) throws(LogError) -> RecoveryPoint {
         // Nothing to sync: the log is either new and empty, or unchanged since a clean shutdown.
-        if birth != nil || isUntouched {
+        if pendingCreation != nil || isUntouched {
             try checkUsable()
             return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
         }
@@ -158,7 +158,7 @@ extension PartitionLog {
     /// closed in this way opens without recovery.
     public func close() throws(LogError) -> RecoveryPoint {
         cancelCleaning()
-        if birth != nil || isUntouched && !leaderEpochs.isDirty {
+        if pendingCreation != nil || isUntouched && !leaderEpochs.isDirty {
             try checkUsable()
             let point = RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
             endUse()

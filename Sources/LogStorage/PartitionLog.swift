@@ -73,7 +73,7 @@ public final class PartitionLog {
     var isClosed = false
     /// Set while the log is new and its files are not yet synced. They are synced before the log's first
     /// change.
-    var birth: PendingLogCreation?
+    var pendingCreation: PendingLogCreation?
     /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched: Bool
     /// The target offset of an unfinished truncation, for example one that a full disk has interrupted.
@@ -128,7 +128,7 @@ public final class PartitionLog {
         leaderEpochs = contents.leaderEpochs
         snapshotOffset = contents.snapshotOffset
         damage = contents.damage
-        birth = contents.birth
+        pendingCreation = contents.pendingCreation
         purgedEndOffset = contents.purgedEndOffset
         isUntouched = contents.isUntouched
         logStartOffset = contents.logStartOffset
@@ -141,7 +141,7 @@ public final class PartitionLog {
             commit = GroupCommit(
                 file: try contents.segments.active.file(), position: contents.segments.active.byteCount,
                 endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, queue: lane.queue,
-                road: lane.road, wave: lane.wave(of: directory), owner: owner)
+                appendMethod: lane.appendMethod, wave: lane.wave(of: directory), owner: owner)
         } catch {
             throw LogError(reading: error)
         }
@@ -194,7 +194,7 @@ public final class PartitionLog {
     func checkChangeable() throws(LogError) {
         try checkOpen()
         isUntouched = false
-        if birth != nil { try settle() }
+        if pendingCreation != nil { try settle() }
         if cutTarget != nil || startTarget != nil { try finishInterrupted() }
     }
 

@@ -31,20 +31,20 @@ struct PendingLogCreation {
 extension PartitionLog {
     /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
     func settle() throws(LogError) {
-        guard let birth else { return }
+        guard let pendingCreation else { return }
         do {
-            if let topicID = birth.topicID {
+            if let topicID = pendingCreation.topicID {
                 // This write syncs the directory, which also makes the other files' names durable.
                 try PartitionMetadata(topicID: topicID).write(
                     to: LogLayout.path(place.path, LogLayout.partitionMetadata), place.fileSystem)
             } else {
                 try place.openDirectory().sync()
             }
-            try directory.syncChildren(upTo: birth.number)
+            try directory.syncChildren(upTo: pendingCreation.number)
         } catch {
             throw directory.writeFailed(error)
         }
-        self.birth = nil
+        self.pendingCreation = nil
     }
 }
 
@@ -58,7 +58,7 @@ extension LogPlace {
 
 extension LogRecovery {
     /// Sets up an empty log that has never held a record. Syncs nothing.
-    mutating func begin(_ birth: PendingLogCreation) throws -> RecoveredLog {
+    mutating func begin(_ pendingCreation: PendingLogCreation) throws -> RecoveredLog {
         let base = opening.logStartOffset ?? .zero
         log.segments.append(try firstSegment(at: base))
         log.logStartOffset = base
@@ -69,7 +69,7 @@ extension LogRecovery {
         log.producers = ProducerStates(
             expirationMilliseconds: opening.configuration.producerIDExpirationMilliseconds, logger: logger)
         log.producers.removeAll(endOffset: base)
-        log.birth = birth
+        log.pendingCreation = pendingCreation
         return log
     }
 

@@ -16,7 +16,7 @@ struct RecoveredLog {
     var recoveryPoint = Offset.zero
     var syncs = RecoverySyncs()
     /// Set for a log that has never held a record.
-    var birth: PendingLogCreation?
+    var pendingCreation: PendingLogCreation?
     /// Whether the log's files are unchanged since a clean shutdown.
     var isUntouched = false
     /// The recovery point read from the checkpoint file, capped at the log end offset.
@@ -47,8 +47,8 @@ public struct RecoveredPartition: @unchecked Sendable {
     /// Writes the topic ID to `partition.metadata` and syncs it. For a log that has never held a record, the
     /// sync is postponed until the first append.
     mutating func write(_ topicID: TopicID) throws {
-        guard contents.birth == nil else {
-            contents.birth?.topicID = topicID
+        guard contents.pendingCreation == nil else {
+            contents.pendingCreation?.topicID = topicID
             return try place.note(topicID)
         }
         try PartitionMetadata(topicID: topicID).write(

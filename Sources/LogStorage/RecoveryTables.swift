@@ -118,10 +118,10 @@ enum SegmentRecovery {
 
     static let table: [Row] = [
         Row(
-            name: "indexes lost or damaged: made anew from the batches",
+            name: "indexes lost or damaged: rebuilt from the batches",
             applies: { $0.indexes == .missingOrDamaged }, action: .rebuild),
         Row(
-            name: "stopped in order: everything was synced",
+            name: "clean shutdown: everything was synced",
             applies: { $0.indexes == .sane && $0.wasShutDownCleanly }, action: .trust),
         Row(
             name: "crash, but below the recovery point: synced with its indexes",
@@ -212,7 +212,7 @@ enum TailRecovery {
             applies: { $0.reach == .short && $0.end == .endOfFile && !$0.isBelowRecoveryPoint },
             action: .cut),
         Row(
-            name: "end of the file where synced batches must be: they are lost, and that is said",
+            name: "end of the file where synced batches must be: they are reported as lost",
             applies: {
                 ($0.reach == .last || $0.reach == .short) && $0.end == .endOfFile && $0.isBelowRecoveryPoint
             }, action: .reportDamage),

@@ -23,7 +23,7 @@ struct ElectionBackoff: Hashable, Sendable {
     /// Once an epoch has lasted this many fetch time-outs, the node returns to the configured time-outs.
     private static let forgettingTimeouts = 200
 
-    private var multiple: Int { min(1 << max(shortCount - 2, 0), RaftConfiguration.highestPatience) }
+    private var multiple: Int { min(1 << max(shortCount - 2, 0), RaftConfiguration.maximumBackoffFactor) }
 
     /// Records the start of a new epoch, and counts the previous one if it was short and idle.
     mutating func noteEpoch(now: Duration, endOffset: RaftOffset, fetchTimeout: Duration) {

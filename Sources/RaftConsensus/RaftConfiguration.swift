@@ -46,7 +46,7 @@ public struct RaftConfiguration: Hashable, Sendable {
     }
 
     /// The largest factor by which time-outs grow when elections keep repeating (see `ElectionBackoff`).
-    public static let highestPatience = 8
+    public static let maximumBackoffFactor = 8
 
     /// When the leader's process has ended, the voters start their pre-votes one after another, this far
     /// apart. The interval is long enough for one voter's request to reach the others, which avoids a split

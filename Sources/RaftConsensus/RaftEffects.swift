@@ -91,7 +91,7 @@ public enum RaftFault: Error, Hashable, Sendable, CustomStringConvertible {
         case .twoLeaders(let epoch, let known, let other):
             "nodes \(known) and \(other) both lead epoch \(epoch)"
         case .truncationBelowHighWatermark(let offset, let highWatermark):
-            "the leader's log parts from this one at \(offset), below the high watermark \(highWatermark)"
+            "the leader's log diverges from this one at \(offset), below the high watermark \(highWatermark)"
         case .snapshotBelowHighWatermark(let id, let highWatermark):
             "the leader's snapshot \(id) ends below the high watermark \(highWatermark)"
         case .noEpochLeft(let epoch):

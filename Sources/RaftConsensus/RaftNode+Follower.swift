@@ -62,7 +62,7 @@ extension RaftNode {
                     maximumWait: fetching.needsPromptAnswer ? .zero : configuration.fetchMaximumWait))
         }
         let request = send(body, to: target)
-        fetching.inFlight = .init(request: request, deadline: now + patient(configuration.requestTimeout))
+        fetching.inFlight = .init(request: request, deadline: now + withBackoff(configuration.requestTimeout))
     }
 
     /// The node to fetch from: the leader, or a random known node if there is no leader. If the leader does

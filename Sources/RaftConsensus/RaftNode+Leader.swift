@@ -31,7 +31,7 @@ extension RaftNode {
         let contact = log.voters.quorum.majorityValue { voter in
             voter.matches(replica) ? .seconds(Int64.max >> 1) : lastContact(voter, leadership)
         }
-        return contact.map { $0 + patient(configuration.checkQuorumTimeout) }
+        return contact.map { $0 + withBackoff(configuration.checkQuorumTimeout) }
     }
 
     private func lastContact(_ voter: Voter, _ leadership: Leadership) -> Duration {
@@ -130,8 +130,8 @@ extension RaftNode {
         var ready: [(id: Int32, fetch: ParkedFetch)] = []
         for (key, progress) in leadership.progress {
             guard let fetch = progress.parked else { continue }
-            let hasNews = fetch.offset < log.endOffset || fetch.highWatermark < highWatermark
-            if !hasNews, now < fetch.deadline { continue }
+            let hasChanges = fetch.offset < log.endOffset || fetch.highWatermark < highWatermark
+            if !hasChanges, now < fetch.deadline { continue }
             leadership.progress[key]?.parked = nil
             ready.append((key.id, fetch))
         }

@@ -44,7 +44,7 @@ public struct RaftNode: Sendable {
     var effects = EffectQueue()
     /// The current time, as last passed in by the caller. The node reads no clock itself.
     var now: Duration
-    private var patience = ElectionBackoff()
+    private var electionBackoff = ElectionBackoff()
     let ignoredRule: SafetyRule?
 
     /// Creates a node from the state found on disk at start-up.
@@ -232,18 +232,18 @@ public struct RaftNode: Sendable {
     }
 
     mutating func electionDelay() -> Duration {
-        let time = patient(configuration.electionTimeout)
+        let time = withBackoff(configuration.electionTimeout)
         return time + random(below: time)
     }
 
     mutating func fetchDeadline() -> Duration {
-        let time = patient(configuration.fetchTimeout)
+        let time = withBackoff(configuration.fetchTimeout)
         return time + random(below: time / 4)
     }
 
     /// Returns the time-out `time`, lengthened if elections have been repeating (see `ElectionBackoff`).
-    func patient(_ time: Duration) -> Duration {
-        time * patience.factor(now: now, fetchTimeout: configuration.fetchTimeout)
+    func withBackoff(_ time: Duration) -> Duration {
+        time * electionBackoff.factor(now: now, fetchTimeout: configuration.fetchTimeout)
     }
 
     // MARK: Outputs
@@ -254,7 +254,7 @@ public struct RaftNode: Sendable {
     mutating func promise(_ new: QuorumPromise) {
         if new == promise { return }
         if new.epoch > promise.epoch {
-            patience.noteEpoch(
+            electionBackoff.noteEpoch(
                 now: now, endOffset: log.endOffset, fetchTimeout: configuration.fetchTimeout)
             leaderLoss = nil
         }

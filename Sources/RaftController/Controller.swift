@@ -193,7 +193,7 @@ public final class Controller {
             Decision((), records: ClusterMinimum.records(following: [], image, policy), isAtomic: false))
         for decision in own {
             do { try append(decision) { _ in } } catch {
-                logger.log(.error, "the controller cannot begin", [LogField("reason", error)])
+                logger.log(.error, "controller activation failed", [LogField("reason", error)])
             }
         }
         tellOfLeadership()
@@ -333,7 +333,7 @@ public final class Controller {
     public func stop() {
         state = .stopped
         quorum.stop()
-        let refusal = CommandRefusal(.notController, "the controller stops")
+        let refusal = CommandRefusal(.notController, "the controller is shutting down")
         fail(pending, refusal)
         for request in voterRequests { request.finish(refusal) }
     }
@@ -440,7 +440,7 @@ extension Controller: QuorumDriverDelegate {
 
     func quorumLost(because reason: String) {
         logger.log(
-            .error, "changes of the metadata lost",
+            .error, "metadata changes lost",
             [LogField("count", pending.count), LogField("reason", reason)])
         if case .active = state { state = .standby }
         refuseAll(Self.refusal(because: reason))

@@ -52,7 +52,7 @@ public struct QuorumTimes: Hashable, Sendable {
     public var retryBackoff: Int64 = 20
     /// The longest time that a member waits for a response. Time-outs grow while elections keep repeating,
     /// and this is the `request` time-out at its largest.
-    public var longestRequest: Int64 { request * Int64(RaftConfiguration.highestPatience) }
+    public var longestRequest: Int64 { request * Int64(RaftConfiguration.maximumBackoffFactor) }
 
     public init() {}
 }

@@ -67,7 +67,7 @@ public final class MetadataLog {
         guard
             let opened = store.directory(holding: Self.partition)
                 ?? online.first(where: { $0.directory.path == directoryPath }) ?? online.first
-        else { throw .log(.directoryOffline(path: "log.dirs", reason: "no log directory works")) }
+        else { throw .log(.directoryOffline(path: "log.dirs", reason: "all log directories are offline")) }
         let directory = opened.directory
         do {
             log = try manager.adopt(try store.recoverLog(Self.partition, in: opened, settings: settings))
@@ -105,7 +105,7 @@ public final class MetadataLog {
                 // The log ends before its snapshot does. The log must be damaged, because records are always
                 // synced before a snapshot includes them.
                 logger.log(
-                    .warn, "metadata log ends before its snapshot, begun anew behind it",
+                    .warn, "metadata log ends before its snapshot, reset to the snapshot's end",
                     [
                         LogField("logEndOffset", log.logEndOffset),
                         LogField("snapshot", loaded.endOffset),

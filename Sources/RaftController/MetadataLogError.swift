@@ -20,8 +20,8 @@ public enum MetadataLogError: Error, Sendable, CustomStringConvertible {
         case .unreadable(let path, let error): "the metadata log \(path) cannot be read: \(error)"
         case .gap(let path, let start, let snapshot):
             "the metadata log \(path) begins at offset \(start) and "
-                + (snapshot.map { "its newest sound snapshot ends at \($0.endOffset)" }
-                    ?? "has no sound snapshot") + "; restore a snapshot from a copy"
+                + (snapshot.map { "its newest valid snapshot ends at \($0.endOffset)" }
+                    ?? "has no valid snapshot") + "; restore a snapshot from a copy"
         case .otherVoters(let path, let found, let expected):
             "the metadata log \(path) belongs to a quorum of the voters "
                 + found.map(String.init).joined(separator: ", ") + ", and not "

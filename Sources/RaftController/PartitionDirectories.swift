@@ -32,7 +32,7 @@ public struct PartitionDirectories: Sendable {
         }
         if let topicID, topicID != topic.id {
             return .setAside(
-                reason: "it is of an older topic of the same name: it has the ID \(topicID), not \(topic.id)")
+                reason: "it is from an older topic of that name: it has the ID \(topicID), not \(topic.id)")
         }
         guard let known = image.topics[topic.id, partition.partition] else {
             return .setAside(

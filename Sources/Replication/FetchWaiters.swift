@@ -2,7 +2,7 @@ internal import Base
 
 /// A fetch that waits for more to read. Called on the partition's lane.
 public protocol FetchWaiter: AnyObject {
-    /// Whether the fetch that registered as `part` has been answered, and needs no more news.
+    /// Whether the fetch that registered as `part` has been answered, and needs no more notifications.
     func isFinished(part: Int) -> Bool
     /// The partition that was registered as `part` may have more to read. It is not registered any more.
     func partitionAdvanced(part: Int)

@@ -8,7 +8,7 @@ public import RecordFormat
 // still lose the next election (Raft, figure 8). Kafka's partitions need no such rule. A leader is elected
 // from the in-sync replicas, a set that the controller keeps, and never because its log is longer than
 // others. So a record that all of them have is in the log of every broker that can be elected next, whatever
-// epoch it is of. What has to be of the leader's own epoch is the news of what a replica has: a follower
+// epoch it is of. What has to be of the leader's own epoch is the report of what a replica has: a follower
 // counts only with what it has said in a fetch of this leader epoch, after its log was found to be a part of
 // the leader's (`takeProgress`). What it said to this leader in the epoch before still holds if no other
 // broker led in between.
@@ -37,7 +37,7 @@ extension LeaderReplica {
         assignment.isThrottledAsLeader && !inSync.committed.contains(nodeID)
     }
 
-    /// Whether a follower is in sync and has said that it has all records, so that the leader needs no news
+    /// Whether a follower is in sync and has said that it has all records, so that the leader needs no report
     /// of it.
     public func hasAllInSync(follower nodeID: Int32) -> Bool {
         inSync.committed.contains(nodeID)

@@ -136,7 +136,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     ///   - part: handed back to the waiter.
     public func append(
         _ batches: BufferSlice, acks: RequiredAcks, origin: AppendOrigin = .client,
-        terms: AppendOptions = AppendOptions(), waiter: any ProduceWaiter, part: Int
+        options: AppendOptions = AppendOptions(), waiter: any ProduceWaiter, part: Int
     ) throws(ReplicaError) -> Appended {
         if let endReason { throw endReason }
         if acks == .all, !hasEnoughInSync {
@@ -146,7 +146,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         let result: LogAppendResult
         do {
             result = try log.appendAsLeader(
-                batches, leaderEpoch: leaderEpoch, origin: origin, terms: terms, durably: isSynced)
+                batches, leaderEpoch: leaderEpoch, origin: origin, options: options, durably: isSynced)
         } catch {
             throw .log(partition, error)
         }

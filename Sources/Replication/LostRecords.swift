@@ -42,7 +42,7 @@ extension ReplicaContext {
         let isCompacted = log.configuration.cleanupPolicy.contains(.compact)
         let kept = max(log.logEndOffset, start, isCompacted ? diverging.endOffset : start)
         let lost = (isDoubtful ? end : highWatermark) - kept
-        guard lost > 0 else { return logger.log(.info, "uncommitted records cut off", fields) }
+        guard lost > 0 else { return logger.log(.info, "uncommitted records truncated", fields) }
         lostRecords.add(lost, in: log.directory.path, now: now)
         logger.log(
             .error,

@@ -58,7 +58,7 @@ public struct ReplicaFetchResponse: Sendable {
     /// The leader does not know the session (FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH and
     /// others of the request as a whole): the next poll begins a new one. `partitions` does not count.
     public var isSessionLost: Bool
-    /// In any order. Within a session, partitions without news may be left out.
+    /// In any order. Within a session, unchanged partitions may be omitted.
     public var partitions: [FetchedPartition]
 
     public init(sessionID: Int32, isSessionLost: Bool = false, partitions: [FetchedPartition]) {

@@ -8,7 +8,7 @@ internal import RecordFormat
 /// | a partition is | and then |
 /// | --- | --- |
 /// | noted: it has something to tell | asked for with the next poll, or at once while a poll waits |
-/// | part of the session | answered when the leader has news of it |
+/// | part of the session | answered when it changes on the leader |
 /// | delayed, while it is throttled | noted again when the throttle allows more |
 /// | delayed, after an error | noted again after `replica.fetch.backoff.ms`, or when the metadata change |
 ///
@@ -100,7 +100,7 @@ final class ReplicaFetcher {
         context.hasEffects = true
     }
 
-    /// What failed may go well now: the metadata have news of the partition, or enough time has passed.
+    /// What failed may go well now: the partition's metadata has changed, or enough time has passed.
     func revive(_ replica: FollowerReplica) {
         // A log directory that failed is out of use until the next start.
         if replica.log.directory.failure != nil { return }
@@ -218,7 +218,7 @@ final class ReplicaFetcher {
         } else {
             for replica in noted
             where isActive(replica)
-                && replica.fetchState.hasNews(of: replica, since: replica.fetchState.session)
+                && replica.fetchState.hasChanges(of: replica, since: replica.fetchState.session)
             {
                 partitions.append(replica.fetchState.ask(replica))
             }
@@ -244,7 +244,7 @@ final class ReplicaFetcher {
             let isNew = replica.fetchState.session == nil
             hasJoined = hasJoined || isNew
             if isNew && catchesUp
-                || replica.fetchState.hasNews(of: replica, since: replica.fetchState.told)
+                || replica.fetchState.hasChanges(of: replica, since: replica.fetchState.told)
             {
                 partitions.append(replica.fetchState.tell(replica))
             }
@@ -372,7 +372,7 @@ final class ReplicaFetcher {
             // Once is enough of what is tried again and again.
             if !replica.fetchState.hasRefused {
                 context.logger.log(
-                    .error, "records of the leader not taken",
+                    .error, "records from the leader not appended",
                     [LogField("partition", replica.partition), LogField("reason", error)])
             }
             replica.fetchState.hasRefused = true
@@ -399,7 +399,7 @@ struct FetchState {
     fileprivate var hasRefused = false
 
     /// Whether the replica is not as `last` says.
-    fileprivate func hasNews(of replica: FollowerReplica, since last: ReplicaFetchPartition?) -> Bool {
+    fileprivate func hasChanges(of replica: FollowerReplica, since last: ReplicaFetchPartition?) -> Bool {
         guard let last else { return true }
         let log = replica.log
         return last.fetchOffset != log.logEndOffset || last.currentLeaderEpoch != replica.leaderEpoch

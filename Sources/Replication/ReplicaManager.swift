@@ -112,7 +112,7 @@ public final class ReplicaManager {
         if assignment.isThrottledAsFollower { context.mayThrottle = true }
         var restarts = false
         if let known = topicID(of: partition), known != assignment.topicID {
-            // Deleted and created again, and this is the first news of either.
+            // Deleted and created again, and this is the first metadata update about either.
             restarts = remove(partition).coordinators == .stop
         }
         let previous = role(of: partition)

@@ -161,7 +161,7 @@ extension Connection {
                 "raise socket.request.max.bytes, or let the client send smaller batches"
             }
         lane.refusals.write(
-            .warn, "request refused by its length", now: lane.now,
+            .warn, "request refused because of its size", now: lane.now,
             [
                 LogField("peer", peer), LogField("bytes", length),
                 LogField("maximum", decoder.maximumByteCount), LogField("hint", hint),

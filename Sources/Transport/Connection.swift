@@ -251,7 +251,7 @@ public final class Connection: @unchecked Sendable {
     func refuse(_ refusal: RefusalReason, _ reason: CloseReason) {
         lane.counters.countRefusal(refusal)
         lane.refusals.write(
-            .warn, "connection given up", now: lane.now,
+            .warn, "connection aborted", now: lane.now,
             [LogField("peer", peer), LogField("reason", reason)])
         close(reason)
     }

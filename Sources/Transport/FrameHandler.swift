@@ -29,21 +29,21 @@ public enum CloseReason: Sendable, Equatable, CustomStringConvertible {
 
     public var description: String {
         switch self {
-        case .peerFinished: "the peer has finished"
+        case .peerFinished: "the peer closed the connection"
         case .failed(let error): error.description
         case .requested(let words): words
         case .idle: "idle for too long"
-        case .frameTooSlow: "a frame was begun and not finished in time"
-        case .stalled: "the peer does not take what is sent"
-        case .memoryShort: "memory is short, and the peer does not take what waits for it"
+        case .frameTooSlow: "a partly received frame was not finished in time"
+        case .stalled: "the peer does not read the data sent to it"
+        case .memoryShort: "memory is low, and the peer does not read its pending data"
         case .badLength(let length): "a frame of \(length) bytes was announced"
-        case .shortFile(let path): "\(path) is shorter than what was to be sent of it"
-        case .http: "HTTP was answered"
+        case .shortFile(let path): "\(path) is shorter than the range to be sent"
+        case .http: "an HTTP request was answered"
         case .tlsNotConfigured: "the peer speaks TLS, which this listener does not"
         case .tlsRequired: "the peer does not speak TLS, which this listener requires"
         case .tlsFailed(let failure): "TLS: \(failure)"
         case .shutdown: "shutdown"
-        case .connectTimedOut: "no connection in time"
+        case .connectTimedOut: "the connection attempt timed out"
         }
     }
 }

@@ -37,7 +37,7 @@ struct EndureCommand {
         }
         let lane = LogLane(
             queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock(),
-            road: options.road)
+            appendMethod: options.appendMethod)
         let manager = LogManager(store: store, lane: lane)
         let settings = settings
         for recovered in store.recoverLogs(

@@ -22,7 +22,7 @@ final class PreparedLog {
             path: try directory.makeDirectory("prepared"), fileSystem: directory.fileSystem)
         lane = LogLane(
             queue: try AppendQueues.make(options.backEnd, log: .silent), timeSource: SystemClock(),
-            road: options.road)
+            appendMethod: options.appendMethod)
         path = "\(logDirectory.path)/\(partition)"
     }
 

@@ -138,7 +138,7 @@ struct LogScan {
         }
         // Base offsets are not covered by the checksum: either this one is wrong or the one before it.
         let other = previousPosition.map { "; or the base offset of the batch at \($0) is too large" } ?? ""
-        let reason = "offset \(header.baseOffset) where \(expectedOffset) or later is due\(other)"
+        let reason = "offset \(header.baseOffset) where \(expectedOffset) or later is expected\(other)"
         if header.baseOffset >= previousExpectedOffset { expectedOffset = header.nextOffset }
         return damage(to: start + Int64(header.byteCount), reason)
     }

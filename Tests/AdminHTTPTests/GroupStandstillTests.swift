@@ -31,7 +31,7 @@ struct GroupStandstillTests {
     @Test("a group stands still if both its commit and the next record are old")
     func conditions() {
         func isStill(_ progress: GroupStandstill.Progress) -> Bool {
-            GroupStandstill.isStill(progress, now: now, patience: 60_000)
+            GroupStandstill.isStill(progress, now: now, stallMilliseconds: 60_000)
         }
         #expect(isStill(progress()))
         #expect(!isStill(progress(end: 5)))

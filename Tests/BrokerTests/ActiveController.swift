@@ -7,14 +7,14 @@ import RecordFormat
 /// The active controller of brokers 1 and 2, on a lane without a node. Broker 2 is at a port of this machine.
 final class ActiveController {
     let fixture: LaneFixture
-    let seat: LocalQuorumMember
+    let quorumMember: LocalQuorumMember
 
     init(port: UInt16 = 0, _ settings: [(key: String, value: String)] = []) throws {
         fixture = try LaneFixture(settings)
-        seat = try LocalQuorumMember(fixture.core, endpoints: [], logger: fixture.sink.logger())
-        try seat.controller.start(registering: Self.registration(1, port: port))
+        quorumMember = try LocalQuorumMember(fixture.core, endpoints: [], logger: fixture.sink.logger())
+        try quorumMember.controller.start(registering: Self.registration(1, port: port))
         _ = try run(Self.registration(2, port: port))
-        fixture.core.begin(seat.controller.image)
+        fixture.core.begin(quorumMember.controller.image)
     }
 
     private static func registration(_ id: Int32, port: UInt16) -> RegisterBroker {
@@ -24,12 +24,12 @@ final class ActiveController {
             isAlive: true, wasShutDownCleanly: true)
     }
 
-    var image: MetadataImage { seat.controller.image }
+    var image: MetadataImage { quorumMember.controller.image }
 
     /// Has a command decided and committed.
     func run<Command: ControllerCommand>(_ command: Command) throws -> Command.Outcome {
         var outcome: Result<Command.Outcome, CommandRefusal>?
-        seat.controller.submit(command) { outcome = $0 }
+        quorumMember.controller.submit(command) { outcome = $0 }
         fixture.settle()
         guard let outcome else { throw CommandRefusal(.requestTimedOut, "the command is not committed") }
         return try outcome.get()

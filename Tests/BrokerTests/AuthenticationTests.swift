@@ -153,7 +153,7 @@ struct AuthenticationTests {
         let client = try node.client()
         try client.send(bytes: announcement)
         #expect(client.hasEnded())
-        #expect(node.sink.lines(containing: "request refused by its length").count == 1)
+        #expect(node.sink.lines(containing: "request refused because of its size").count == 1)
         #expect(node.sink.lines(containing: "the client has not authenticated; check").count == 1)
         let authenticated = try node.client()
         _ = try Self.plain(authenticated, "\0alice\0wonder")

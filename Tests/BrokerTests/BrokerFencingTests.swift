@@ -11,7 +11,7 @@ import Testing
 
         init(port: UInt16) throws {
             controller = try ActiveController(port: port)
-            fencing = BrokerFencing(controller.fixture.core, controller.seat)
+            fencing = BrokerFencing(controller.fixture.core, controller.quorumMember)
         }
 
         var isFenced: Bool? { controller.image.brokers[2]?.isFenced }

@@ -14,7 +14,7 @@ import Testing
         let core = fixture.core
         return CoordinatorShard(
             Self.partition, codec: .none, core: core,
-            make: { GroupMachine(core.settings.groups, surroundings: LaneGroupEnvironment(core)) })
+            make: { GroupMachine(core.settings.groups, environment: LaneGroupEnvironment(core)) })
     }
 
     private func commit(_ offset: Int64) -> GroupRequest {

@@ -26,9 +26,9 @@ struct FetchSessionTests {
         try client.produce("events", TestBatches.batch(count: 2), partition: 2)
         try client.send(
             BrokerClient.fetch("events", [], wait: .max, session: (first.sessionID, 2)), version: 12)
-        let news = try client.fetched().1
-        #expect(news.map(\.0.partitionIndex) == [2])
-        #expect(try offsets(news[0].1) == [0, 1])
+        let updates = try client.fetched().1
+        #expect(updates.map(\.0.partitionIndex) == [2])
+        #expect(try offsets(updates[0].1) == [0, 1])
         var forgetting = BrokerClient.fetch("events", [], session: (first.sessionID, 3))
         forgetting.forgottenTopicsData = [FetchRequest.ForgottenTopic(topic: "events", partitions: [2])]
         #expect(try client.fetch(forgetting).isEmpty)
@@ -43,7 +43,7 @@ struct FetchSessionTests {
         try client.send(BrokerClient.fetch("events", all, session: (0, 0)), version: 12)
         let id = try client.fetched().0.sessionID
         for (partition, _) in all { try client.produce("events", TestBatches.batch(), partition: partition) }
-        // The news of the last record may be on its way from lane to lane.
+        // The notification about the last record may be on its way from lane to lane.
         for _ in 0..<2 { node.node.lanes.performAndWait { _ in } }
         var served: [Int32] = []
         for epoch: Int32 in 1...4 {

@@ -66,8 +66,8 @@ private final class FollowedBroker {
         fixture.settle()
     }
 
-    /// The response to a poll: the partitions that it has news of.
-    func news() throws -> [FetchResponse.PartitionData] {
+    /// The response to a poll: the partitions that have changed.
+    func changedPartitions() throws -> [FetchResponse.PartitionData] {
         // Nothing would come while the test's thread waits.
         try #require(responseCount > session.epoch)
         let (response, parts) = try client.fetched()
@@ -86,14 +86,14 @@ private final class FollowedBroker {
     }
 }
 
-@Suite("Fetches of followers without news")
+@Suite("Fetches of followers of unchanged partitions")
 struct IdleFollowerTests {
     /// A follower with everything, whose fetch waits although its time is up.
     private func idle(_ settings: [(key: String, value: String)] = []) throws -> FollowedBroker {
         let broker = try FollowedBroker(settings)
         try broker.poll([(0, 0)])
         broker.fixture.advance(milliseconds: 500)
-        #expect(try broker.news().count == 1)
+        #expect(try broker.changedPartitions().count == 1)
         try broker.poll()
         broker.fixture.advance(milliseconds: 500)
         #expect(broker.responseCount == 1)
@@ -106,7 +106,7 @@ struct IdleFollowerTests {
     func waits() throws {
         let broker = try idle()
         broker.fixture.advance(milliseconds: 10_000)
-        #expect(try broker.news().isEmpty)
+        #expect(try broker.changedPartitions().isEmpty)
     }
 
     @Test("a follower that is not in sync is answered in time, because it joins by its next fetch")
@@ -114,7 +114,7 @@ struct IdleFollowerTests {
         let broker = try FollowedBroker(inSync: [1])
         try broker.poll([(0, 0)])
         broker.fixture.advance(milliseconds: 500)
-        _ = try broker.news()
+        _ = try broker.changedPartitions()
         try broker.poll()
         broker.fixture.advance(milliseconds: 500)
         #expect(broker.responseCount == 2)
@@ -125,7 +125,7 @@ struct IdleFollowerTests {
         let broker = try idle()
         #expect(broker.activeCount == 0)
         try broker.produce()
-        #expect(try broker.news().map { $0.records?.range?.isEmpty } == [false])
+        #expect(try broker.changedPartitions().map { $0.records?.range?.isEmpty } == [false])
     }
 
     @Test("the time in which a follower had everything does not count when it falls behind")
@@ -147,7 +147,7 @@ struct IdleFollowerTests {
         let broker = try idle()
         broker.apply(inSync: [1], partitionEpoch: 1)
         #expect(broker.responseCount == 2)
-        _ = try broker.news()
+        _ = try broker.changedPartitions()
         #expect(broker.activeCount == 1)
     }
 
@@ -155,24 +155,24 @@ struct IdleFollowerTests {
     func retention() throws {
         let broker = try idle()
         try broker.produce()
-        _ = try broker.news()
+        _ = try broker.changedPartitions()
         try broker.poll([(0, 1)])
         broker.fixture.advance(milliseconds: 500)
-        #expect(try broker.news().map(\.highWatermark) == [Offset(1)])
+        #expect(try broker.changedPartitions().map(\.highWatermark) == [Offset(1)])
         try broker.poll()
         #expect(broker.activeCount == 0)
         let before = broker.responseCount
         #expect(broker.fixture.core.logs.deleteOldSegments() == 1)
         broker.fixture.settle()
         try #require(broker.responseCount == before + 1)
-        #expect(try broker.news().map(\.logStartOffset) == [Offset(1)])
+        #expect(try broker.changedPartitions().map(\.logStartOffset) == [Offset(1)])
     }
 
     @Test("a follower that asks for another partition gets the answer that it waits for")
     func joins() throws {
         let broker = try idle()
         try broker.askAtOnce(1)
-        #expect(try broker.news().isEmpty)
+        #expect(try broker.changedPartitions().isEmpty)
     }
 
     @Test("a client that poses as a follower does not end the follower's wait")
@@ -210,7 +210,7 @@ struct ThrottledFollowerTests {
         broker.fixture.advance(milliseconds: 190)
         #expect(broker.responseCount == 0)
         broker.fixture.advance(milliseconds: 20)
-        #expect(try broker.news().map { $0.records?.range?.isEmpty } == [false])
+        #expect(try broker.changedPartitions().map { $0.records?.range?.isEmpty } == [false])
     }
 
     @Test("the wait time ends on time, also after the throttle has ended and begun again")
@@ -221,6 +221,6 @@ struct ThrottledFollowerTests {
         broker.fixture.advance(milliseconds: 280)
         #expect(broker.responseCount == 0)
         broker.fixture.advance(milliseconds: 20)
-        #expect(try broker.news().map { $0.records?.byteCount ?? 0 } == [0])
+        #expect(try broker.changedPartitions().map { $0.records?.byteCount ?? 0 } == [0])
     }
 }

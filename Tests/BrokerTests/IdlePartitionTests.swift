@@ -28,7 +28,7 @@ private final class SessionConsumer {
         id = try client.fetched().0.sessionID
     }
 
-    /// Sends the next fetch of the session. The clock stands still, so one that waits needs news to end.
+    /// Sends the next fetch of the session. The clock stands still, so one that waits ends only on a change.
     func send(
         _ partitions: [(partition: Int32, offset: Int64)] = [], waits: Bool = true, minBytes: Int32 = 1,
         isCommitted: Bool = false
@@ -72,9 +72,9 @@ struct IdlePartitionTests {
         for (partition, offset) in [(7, 0), (8, 0), (7, 1)] as [(Int32, Int64)] {
             try consumer.send()
             try consumer.producer.produce("events", TestBatches.batch(), partition: partition)
-            let news = try consumer.receive()
-            #expect(news.map(\.0.partitionIndex) == [partition])
-            #expect(try offsets(news.flatMap(\.1)) == [offset])
+            let updates = try consumer.receive()
+            #expect(updates.map(\.0.partitionIndex) == [partition])
+            #expect(try offsets(updates.flatMap(\.1)) == [offset])
             #expect(consumer.active == [partition])
             try consumer.send([(partition, offset + 1)], waits: false)
             #expect(try consumer.receive().isEmpty)
@@ -108,8 +108,8 @@ struct IdlePartitionTests {
         try consumer.send()
         consumer.node.allow([AccessControlEntry(.everyone, isDenial: true, .read, on: topic)])
         try consumer.producer.produce("events", TestBatches.batch(), partition: 9)
-        let news = try consumer.receive()
-        #expect(news.map(\.0.errorCode) == [.topicAuthorizationFailed] && news[0].1.isEmpty)
+        let updates = try consumer.receive()
+        #expect(updates.map(\.0.errorCode) == [.topicAuthorizationFailed] && updates[0].1.isEmpty)
         try consumer.send(waits: false)
         #expect(try consumer.receive().count { $0.0.errorCode == .topicAuthorizationFailed } == 50)
     }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Broker
 
-/// Metadata requests that wait for news of a broker whose connections were lost.
+/// Metadata requests that wait for a metadata update about a broker whose connections were lost.
 @Suite struct LostBrokersTests {
     private func image(isFenced: Bool) throws -> MetadataImage {
         var image = MetadataImage()

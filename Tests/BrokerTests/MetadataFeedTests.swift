@@ -8,14 +8,15 @@ import Testing
 @Suite struct MetadataFeedTests {
     /// What one lane was told, as short texts.
     private final class Subscriber {
-        var news: [String] = []
+        var changes: [String] = []
 
-        func take(_ news: MetadataChange) {
-            switch news {
-            case .records(let records, let offset): self.news.append("\(records.count) records to \(offset)")
+        func take(_ change: MetadataChange) {
+            switch change {
+            case .records(let records, let offset):
+                self.changes.append("\(records.count) records to \(offset)")
             case .image(let image, let offset):
-                self.news.append("image of \(image.brokers.count) brokers to \(offset)")
-            case .quorum(let state): self.news.append("leader \(state.leaderID ?? -1)")
+                self.changes.append("image of \(image.brokers.count) brokers to \(offset)")
+            case .quorum(let state): self.changes.append("leader \(state.leaderID ?? -1)")
             }
         }
     }
@@ -27,7 +28,7 @@ import Testing
             records: [Self.fence], delta: MetadataDelta(), endOffset: Offset(offset), epoch: LeaderEpoch(1))
     }
 
-    @Test("Every lane gets the same news in the same order, and metadata only after the start")
+    @Test("Every lane gets the same changes in the same order, and metadata only after the start")
     func order() {
         let lanes = [Subscriber(), Subscriber()]
         let feed = MetadataFeed(lanes.map { lane in { lane.take($0) } })
@@ -39,7 +40,7 @@ import Testing
         let expected = [
             "leader 3", "0 records to 5", "1 records to 6", "image of 0 brokers to 9",
         ]
-        #expect(lanes.map(\.news) == [expected, expected])
+        #expect(lanes.map(\.changes) == [expected, expected])
         #expect(feed.quorum.leaderID == 3)
     }
 

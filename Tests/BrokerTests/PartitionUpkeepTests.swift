@@ -39,7 +39,7 @@ import Testing
                 (key: "leader.imbalance.check.interval.seconds", value: "60"),
                 (key: "auto.leader.rebalance.enable", value: "\(isEnabled)"),
             ])
-            let upkeep = PartitionUpkeep(controller.fixture.core, controller.seat)
+            let upkeep = PartitionUpkeep(controller.fixture.core, controller.quorumMember)
             upkeep.begin()
             controller.fixture.advance(milliseconds: 59_999)
             #expect(leader(controller) == 1)
@@ -55,7 +55,7 @@ import Testing
             _ = try controller.run(CreateTopics(topics: [.init(name: name, assignments: [0: [1]])]))
         }
         func factor(_ name: String) -> Int? { controller.image.topics[name]?.partitions[0].replicas.count }
-        let upkeep = PartitionUpkeep(controller.fixture.core, controller.seat)
+        let upkeep = PartitionUpkeep(controller.fixture.core, controller.quorumMember)
         upkeep.begin()
         try create("__consumer_offsets")
         try create("other")

@@ -93,13 +93,13 @@ struct ReplicaMoverTests {
         let slice = try #require(try log.read(from: .zero, maximumByteCount: 1_000, limit: .logEnd).slice)
         let copier = ReplicaCopier(timeSource: fixture.clock)
         let (slowBegan, fastEnded, order) = (Pause(), Pause(), Locked<[String]>([]))
-        let patience: UInt64 = 30_000_000_000
+        let timeout: UInt64 = 30_000_000_000
         _ = copier.read(slice, in: "/slow") { _ in
             slowBegan.end()
-            fastEnded.wait(nanoseconds: patience)
+            fastEnded.wait(nanoseconds: timeout)
             order.withLock { $0.append("slow") }
         }
-        slowBegan.wait(nanoseconds: patience)
+        slowBegan.wait(nanoseconds: timeout)
         _ = copier.read(slice, in: "/fast") { _ in
             order.withLock { $0.append("fast") }
             fastEnded.end()

@@ -20,7 +20,7 @@ struct TelemetryTests {
     func subscriptions() throws {
         let node = try nodeWithCollector()
         let client = try node.client(clientID: "shop-1")
-        let first = try client.terms()
+        let first = try client.subscription()
         #expect(first.requestedMetrics == [] && first.pushIntervalMilliseconds == 300_000)
         for (name, settings) in [
             "a": ["metrics": "b., a.", "interval.ms": "2000"],
@@ -28,16 +28,16 @@ struct TelemetryTests {
             "c": ["metrics": "*", "match": "client_id=shop,client_source_address=127.0.0.1"],
         ] { #expect(try client.subscribe(name, settings) == .none) }
         #expect(try client.push(first) == .unknownSubscriptionID)
-        let second = try client.terms(first.clientInstanceID)
+        let second = try client.subscription(first.clientInstanceID)
         #expect(second.clientInstanceID == first.clientInstanceID)
         #expect(second.requestedMetrics == ["a.", "b.", "c."] && second.pushIntervalMilliseconds == 1000)
         // On another connection too.
         #expect(try node.client(clientID: "shop-1").push(second) == .none)
-        let other = try node.client(clientID: "shop").terms()
+        let other = try node.client(clientID: "shop").subscription()
         #expect(other.clientInstanceID != first.clientInstanceID)
         #expect(other.requestedMetrics == ["*"] && other.pushIntervalMilliseconds == 2000)
         #expect(try client.subscribe("a", ["metrics": "d."], operation: 2) == .none)
-        #expect(try node.client().terms().requestedMetrics == ["a.", "b.", "d."])
+        #expect(try node.client().subscription().requestedMetrics == ["a.", "b.", "d."])
     }
 
     @Test("A subscription with a wrong name, interval, selector or expression is refused")
@@ -55,16 +55,16 @@ struct TelemetryTests {
         let node = try nodeWithCollector()
         let client = try node.client()
         #expect(try client.subscribe("all", ["metrics": "*", "interval.ms": "1000"]) == .none)
-        let terms = try client.terms()
-        #expect(try client.terms(terms.clientInstanceID).errorCode == .throttlingQuotaExceeded)
-        #expect(try client.push(terms) == .none)
+        let subscription = try client.subscription()
+        #expect(try client.subscription(subscription.clientInstanceID).errorCode == .throttlingQuotaExceeded)
+        #expect(try client.push(subscription) == .none)
         node.advance(milliseconds: 999)
-        #expect(try client.push(terms) == .throttlingQuotaExceeded)
+        #expect(try client.push(subscription) == .throttlingQuotaExceeded)
         node.advance(milliseconds: 1)
-        #expect(try client.push(terms) == .none)
-        #expect(try client.push(terms, isLast: true) == .none)
+        #expect(try client.push(subscription) == .none)
+        #expect(try client.push(subscription, isLast: true) == .none)
         node.advance(milliseconds: 1000)
-        #expect(try client.push(terms) == .invalidRequest)
+        #expect(try client.push(subscription) == .invalidRequest)
     }
 
     @Test("The set share of the requests of clients is sampled")
@@ -104,7 +104,7 @@ struct TelemetryTests {
         #expect(!keys.contains(APIKey.getTelemetrySubscriptions.rawValue))
         #expect(!keys.contains(APIKey.pushTelemetry.rawValue))
         #expect(try client.subscribe("all", ["metrics": "*"]) == .none)
-        #expect(try client.terms().requestedMetrics == [])
+        #expect(try client.subscription().requestedMetrics == [])
     }
 
     @Test("Pushed metrics are refused if they are too large, also after decompression, or malformed")
@@ -113,8 +113,8 @@ struct TelemetryTests {
         let client = try node.client()
         #expect(try client.subscribe("all", ["metrics": "*"]) == .none)
         #expect(try client.push(GetTelemetrySubscriptionsResponse()) == .invalidRequest)
-        #expect(try client.push(client.terms(), codec: 5) == .unsupportedCompressionType)
-        #expect(try client.push(client.terms(), [1, 2, 3], codec: 4) == .invalidRecord)
+        #expect(try client.push(client.subscription(), codec: 5) == .unsupportedCompressionType)
+        #expect(try client.push(client.subscription(), [1, 2, 3], codec: 4) == .invalidRecord)
         // 1,000 bytes of a field that is skipped.
         let valid: [UInt8] = (0..<500).flatMap { _ in [0x10, 0] }
         let cases: [([UInt8], ErrorCode)] = [
@@ -125,7 +125,8 @@ struct TelemetryTests {
                 var writer = ByteWriter()
                 try Compressor().compress(bytes.span.bytes, codec: codec, into: &writer)
                 #expect(
-                    try client.push(client.terms(), writer.bytes, codec: Int8(codec.rawValue)) == expected)
+                    try client.push(client.subscription(), writer.bytes, codec: Int8(codec.rawValue))
+                        == expected)
             }
         }
         #expect(node.sink.lines(containing: "telemetry refused").count == 13)
@@ -162,16 +163,16 @@ extension BrokerClient {
             .errorCode
     }
 
-    fileprivate func terms(_ id: UniqueID = .zero) throws -> GetTelemetrySubscriptionsResponse {
+    fileprivate func subscription(_ id: UniqueID = .zero) throws -> GetTelemetrySubscriptionsResponse {
         try ask(GetTelemetrySubscriptionsRequest(clientInstanceID: id), version: 0)
     }
 
     fileprivate func push(
-        _ terms: GetTelemetrySubscriptionsResponse, _ metrics: [UInt8] = [], codec: Int8 = 0,
+        _ subscription: GetTelemetrySubscriptionsResponse, _ metrics: [UInt8] = [], codec: Int8 = 0,
         isLast: Bool = false
     ) throws -> ErrorCode {
         let request = PushTelemetryRequest(
-            clientInstanceID: terms.clientInstanceID, subscriptionID: terms.subscriptionID,
+            clientInstanceID: subscription.clientInstanceID, subscriptionID: subscription.subscriptionID,
             terminating: isLast, compressionType: codec, metrics: metrics)
         return try ask(request, version: 0).errorCode
     }

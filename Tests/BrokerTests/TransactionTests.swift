@@ -188,7 +188,7 @@ struct TransactionTests {
         "Records and offsets of a transaction count together or not at all",
         arguments: [(1, 0), (3, 0), (1, 2), (3, 2)])
     func outcomes(lanes: Int, version: Int) throws {
-        let node = try TestNode(lanes: lanes, Self.impatient)
+        let node = try TestNode(lanes: lanes, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let producer = try Producer(node, version: Int16(version))
@@ -212,7 +212,7 @@ struct TransactionTests {
     }
 
     /// Whoever waits for an answer does not let time pass, which markers may need that are tried again.
-    private static let impatient = [(key: "add.partitions.to.txn.retry.backoff.max.ms", value: "0")]
+    private static let withoutMarkerWait = [(key: "add.partitions.to.txn.retry.backoff.max.ms", value: "0")]
 
     @Test("Transactions that follow each other at once are taken, whatever is left to do of the last one")
     func backToBack() throws {
@@ -232,13 +232,13 @@ struct TransactionTests {
     @Test("What a node has left undone when it stops is done by the next", arguments: [1, 3])
     func restart(lanes: Int) throws {
         let directory = try TemporaryDirectory()
-        let first = try TestNode(lanes: lanes, Self.impatient, in: directory)
+        let first = try TestNode(lanes: lanes, Self.withoutMarkerWait, in: directory)
         let client = try first.client()
         try makeTopics(client)
         let producer = try Producer(first, version: 2)
         #expect(try producer.produce(0, "a") == .none && producer.commit(7) == .none)
         first.stop()
-        let second = try TestNode(lanes: lanes, Self.impatient, in: directory)
+        let second = try TestNode(lanes: lanes, Self.withoutMarkerWait, in: directory)
         let again = try second.client()
         let heir = try Producer(second, version: 2)
         #expect(heir.id == producer.id && heir.epoch > producer.epoch)
@@ -254,7 +254,7 @@ struct TransactionTests {
 
     @Test("A producer that was replaced writes and commits nothing any more", arguments: [0, 2])
     func zombies(version: Int) throws {
-        let node = try TestNode(lanes: 2, Self.impatient)
+        let node = try TestNode(lanes: 2, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let old = try Producer(node, version: Int16(version))
@@ -272,7 +272,7 @@ struct TransactionTests {
 
     @Test("A partition takes nothing of a transaction that its coordinator does not know")
     func verification() throws {
-        let node = try TestNode(lanes: 2, Self.impatient)
+        let node = try TestNode(lanes: 2, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let producer = try Producer(node, version: 0)
@@ -302,7 +302,7 @@ struct TransactionTests {
 
     @Test("Partitions are added all or none, and none of the broker's own topics")
     func adding() throws {
-        let node = try TestNode(lanes: 2, Self.impatient)
+        let node = try TestNode(lanes: 2, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let producer = try Producer(node, version: 0)
@@ -328,7 +328,8 @@ struct TransactionTests {
     @Test("An administrator ends a transaction that nobody knows")
     func hanging() throws {
         let node = try TestNode(
-            lanes: 2, Self.impatient + [(key: "transaction.partition.verification.enable", value: "false")])
+            lanes: 2,
+            Self.withoutMarkerWait + [(key: "transaction.partition.verification.enable", value: "false")])
         let client = try node.client()
         try makeTopics(client)
         let batch = TestBatches.batch(
@@ -352,7 +353,7 @@ struct TransactionTests {
 
     @Test("A transaction that takes too long is aborted")
     func timeout() throws {
-        let node = try TestNode(lanes: 2, Self.impatient)
+        let node = try TestNode(lanes: 2, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let producer = try Producer(node, version: 0)
@@ -367,7 +368,7 @@ struct TransactionTests {
 
     @Test("Transactions are listed by state, producer and duration; clients hear that version 2 is there")
     func listing() throws {
-        let node = try TestNode(lanes: 2, Self.impatient)
+        let node = try TestNode(lanes: 2, Self.withoutMarkerWait)
         let client = try node.client()
         try makeTopics(client)
         let producer = try Producer(node, version: 0)

@@ -31,10 +31,10 @@ struct EndureTests {
     @Test(
         "killed again and again, it holds every record that it had reported as synced",
         arguments: ["io_uring", "epoll"], ["direct", "queued"])
-    func kills(backEnd: String, road: String) throws {
+    func kills(backEnd: String, appendMethod: String) throws {
         let directory = FileManager.default.temporaryDirectory.appendingPathComponent("endure-\(UUID())").path
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        let options = ["--directory", directory, "--back-end", backEnd, "--road", road]
+        let options = ["--directory", directory, "--back-end", backEnd, "--road", appendMethod]
         var promised = 0
         for round in 0..<8 {
             let (process, output) = try start(["endure"] + options)

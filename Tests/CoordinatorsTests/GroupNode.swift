@@ -48,9 +48,9 @@ final class MemoryLog: CoordinatorLog {
 extension GroupMachine {
     /// A machine that has nothing but the log.
     static func replaying(
-        _ log: MemoryLog, _ settings: GroupSettings, _ surroundings: (any GroupEnvironment)? = nil
+        _ log: MemoryLog, _ settings: GroupSettings, _ environment: (any GroupEnvironment)? = nil
     ) throws -> GroupMachine {
-        let machine = GroupMachine(settings, surroundings: surroundings)
+        let machine = GroupMachine(settings, environment: environment)
         for (record, kind) in zip(log.records, log.kinds) {
             var producer: CoordinatorProducer?
             switch kind {
@@ -90,7 +90,7 @@ final class GroupNode {
         self.settings = settings
         self.topics = TableOfTopics(topics)
         runtime = CoordinatorRuntime(
-            machine: GroupMachine(settings, surroundings: self.topics), log: log,
+            machine: GroupMachine(settings, environment: self.topics), log: log,
             commitMilliseconds: commitMilliseconds)
         runtime.activate(endOffset: .zero, time)
     }

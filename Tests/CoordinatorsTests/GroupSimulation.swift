@@ -161,8 +161,8 @@ final class GroupSimulation: VirtualTimeSimulation {
         }
         if let pending = members[number].pending {
             // A JoinGroup may take as long as a rebalance.
-            let patience: Int64 = members[number].phase == .joining ? 70_000 : 10_000
-            if now.monotonicMilliseconds - pending.since < patience { return }
+            let timeout: Int64 = members[number].phase == .joining ? 70_000 : 10_000
+            if now.monotonicMilliseconds - pending.since < timeout { return }
             members[number].pending = nil
         }
         proceed(number)

@@ -89,8 +89,8 @@ struct SimulatedConsumer {
             saysAll = true
         }
         guard let pending else { return true }
-        let patience: Int64 = isClassic && phase == .joining ? 30_000 : 8_000
-        if now - pending.since < patience { return false }
+        let timeout: Int64 = isClassic && phase == .joining ? 30_000 : 8_000
+        if now - pending.since < timeout { return false }
         self.pending = nil
         saysAll = true
         if phase == .leaving {

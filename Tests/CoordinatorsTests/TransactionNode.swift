@@ -33,10 +33,11 @@ final class TransactionNode {
         monotonicMilliseconds: 5_000, wallClockMilliseconds: 1_700_000_000_000)
     private var nextProducerID: Int64 = 1_000
 
-    /// - Parameter patience: how long requests wait for markers; most tests want to see that they would.
-    init(_ settings: TransactionSettings = TransactionSettings(), patience: Int64 = 0) throws {
+    /// - Parameter markerWaitMilliseconds: how long requests wait for markers; most tests want to see that
+    ///   they would.
+    init(_ settings: TransactionSettings = TransactionSettings(), markerWaitMilliseconds: Int64 = 0) throws {
         var settings = settings
-        settings.markerPatience = patience
+        settings.markerWaitMilliseconds = markerWaitMilliseconds
         self.settings = settings
         runtime = CoordinatorRuntime(machine: TransactionMachine(settings), log: log)
         activate()

@@ -106,8 +106,8 @@ import Testing
     }
 
     @Test("the next transaction waits for the markers of the one before it, and is not sent away")
-    func patience() throws {
-        let node = try TransactionNode(patience: 100)
+    func waitsForMarkers() throws {
+        let node = try TransactionNode(markerWaitMilliseconds: 100)
         let producer = try node.producer()
         node.add([0], producer, version: 2)
         let ended = try #require(node.end(true, producer, version: 2).ended)
@@ -132,8 +132,8 @@ import Testing
     }
 
     @Test("nobody waits for markers for longer than the setting says, and not all at once")
-    func impatience() throws {
-        let node = try TransactionNode(patience: 100)
+    func markerWaitTimeout() throws {
+        let node = try TransactionNode(markerWaitMilliseconds: 100)
         let producer = try node.producer()
         node.add([0], producer)
         node.end(true, producer)

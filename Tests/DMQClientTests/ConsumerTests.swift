@@ -206,7 +206,7 @@ import Testing
         arguments: [
             Fault.disconnect, .refuse(.notLeaderOrFollower), .refuse(.fetchSessionIDNotFound), nil,
         ])
-    func patience(fault: Fault?) async throws {
+    func backsOff(fault: Fault?) async throws {
         let broker = try FakeBroker(topics: ["t": 1]) { api, _ in api == .fetch ? fault : nil }
         try await withClient(of: broker, longestBackoffMilliseconds: 60_000) { client in
             let consumer = try Consumer(client)

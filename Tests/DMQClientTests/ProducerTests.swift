@@ -228,7 +228,7 @@ import Testing
     }
 
     @Test("a producer whose every request fails tries ever more rarely")
-    func patience() async throws {
+    func backsOff() async throws {
         let broker = try FakeBroker(topics: ["t": 1]) { api, _ in
             api == .produce ? .refuse(.notEnoughReplicas) : nil
         }

@@ -24,19 +24,19 @@ private final class DiskLog: PartitionLogObserver {
         case producer, idempotentProducer, leader
     }
 
-    /// An append queue, the road to it, and what appends wait for.
+    /// An append queue, the append method, and what appends wait for.
     struct Way: Sendable, CustomTestStringConvertible {
         let queue: AppendQueueChoice
-        let road: AppendMethod
+        let appendMethod: AppendMethod
         let isDurable: Bool
 
         var testDescription: String {
-            "\(queue.rawValue), \(road.rawValue), \(isDurable ? "synced" : "page cache")"
+            "\(queue.rawValue), \(appendMethod.rawValue), \(isDurable ? "synced" : "page cache")"
         }
 
         static let all = [AppendQueueChoice.ioUring, .epoll].flatMap { queue in
-            AppendMethod.allCases.flatMap { road in
-                [false, true].map { Way(queue: queue, road: road, isDurable: $0) }
+            AppendMethod.allCases.flatMap { appendMethod in
+                [false, true].map { Way(queue: queue, appendMethod: appendMethod, isDurable: $0) }
             }
         }
     }
@@ -50,7 +50,8 @@ private final class DiskLog: PartitionLogObserver {
         let fileSystem = PosixFileSystem()
         try fileSystem.createDirectory(path)
         lane = LogLane(
-            queue: try AppendQueues.make(way.queue, log: .silent), timeSource: SystemClock(), road: way.road)
+            queue: try AppendQueues.make(way.queue, log: .silent), timeSource: SystemClock(),
+            appendMethod: way.appendMethod)
         log = try PartitionLog.open(
             LogOpening(partition: LogFixture.partition, path: path + "/events-0"),
             in: LogDirectory(path: path, fileSystem: fileSystem), lane: lane)
@@ -150,7 +151,7 @@ struct AllocationTests {
         "reads one after the other, and at random, allocate nothing", arguments: [1, 5000, 100_000],
         [ReadLimit.logEnd, .highWatermark, .lastStableOffset])
     func reads(sliceByteCount: Int, limit: ReadLimit) throws {
-        let way = DiskLog.Way(queue: .epoll, road: .direct, isDurable: false)
+        let way = DiskLog.Way(queue: .epoll, appendMethod: .direct, isDurable: false)
         let disk = try DiskLog(way)
         _ = try allocations(10) { try disk.turn(isDurable: false) }
         try disk.log.roll()

@@ -45,7 +45,7 @@ struct HeldSyncTests {
         fixture.lane.holdsSyncs = true
         func stream() throws {
             _ = try log.appendAsLeader(
-                TestBatches.batch(), leaderEpoch: LeaderEpoch(0), terms: AppendOptions(mayDelaySync: true),
+                TestBatches.batch(), leaderEpoch: LeaderEpoch(0), options: AppendOptions(mayDelaySync: true),
                 durably: true)
             fixture.lane.flush()
         }
@@ -133,7 +133,7 @@ struct HeldSyncTests {
         let fixture = try LogFixture()
         let logs = try (0..<3).map { try fixture.open(number: $0) }
         fixture.lane.holdsSyncs = true
-        for isPatient in [true, false] {
+        for waitsForOthers in [true, false] {
             let before = logs[0].logEndOffset
             try append(1, to: logs[0])
             fixture.lane.flush()
@@ -144,12 +144,12 @@ struct HeldSyncTests {
             fixture.lane.flush()
             // They have nothing to begin before the first is done.
             #expect(!fixture.lane.owesSyncs && fixture.lane.holdsBack)
-            fixture.lane.syncHeld(afterOthers: isPatient)
-            #expect(fixture.queue.pendingCount == (isPatient ? 1 : 3))
+            fixture.lane.syncHeld(afterOthers: waitsForOthers)
+            #expect(fixture.queue.pendingCount == (waitsForOthers ? 1 : 3))
             wait(fixture)
-            #expect(fixture.lane.owesSyncs == isPatient)
+            #expect(fixture.lane.owesSyncs == waitsForOthers)
             fixture.lane.syncHeld(afterOthers: true)
-            #expect(fixture.queue.pendingCount == (isPatient ? 2 : 0))
+            #expect(fixture.queue.pendingCount == (waitsForOthers ? 2 : 0))
             wait(fixture)
             #expect(logs.allSatisfy { $0.syncedEndOffset == before + 1 })
         }

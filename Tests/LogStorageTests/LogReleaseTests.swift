@@ -25,12 +25,12 @@ struct LogReleaseTests {
     @Test(
         "a log that is abandoned with requests in flight is not held, nor is its lane, nor any file",
         arguments: AppendMethod.allCases, Moment.allCases)
-    func abandoned(road: AppendMethod, moment: Moment) throws {
+    func abandoned(appendMethod: AppendMethod, moment: Moment) throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         let reservations: ReservationCount
         do {
-            let fixture = try LogFixture(road: road)
+            let fixture = try LogFixture(appendMethod: appendMethod)
             let log = try fixture.open()
             disk = fixture.disk
             released = log
@@ -46,10 +46,10 @@ struct LogReleaseTests {
     @Test(
         "a log that nobody abandons or closes lets go of its lane all the same",
         arguments: AppendMethod.allCases)
-    func dropped(road: AppendMethod) throws {
+    func dropped(appendMethod: AppendMethod) throws {
         weak var disk: SimulatedDisk?
         do {
-            let fixture = try LogFixture(road: road)
+            let fixture = try LogFixture(appendMethod: appendMethod)
             let log = try fixture.open()
             disk = fixture.disk
             try append(to: log, fixture.lane, until: .submitted)
@@ -61,11 +61,11 @@ struct LogReleaseTests {
     @Test(
         "a log that is closed is not held by the lane that it asked for a flush",
         arguments: AppendMethod.allCases)
-    func closed(road: AppendMethod) throws {
+    func closed(appendMethod: AppendMethod) throws {
         weak var disk: SimulatedDisk?
         weak var released: PartitionLog?
         do {
-            let fixture = try LogFixture(road: road)
+            let fixture = try LogFixture(appendMethod: appendMethod)
             do {
                 let log = try fixture.open()
                 released = log
@@ -81,7 +81,7 @@ struct LogReleaseTests {
     @Test(
         "a log deleted with appends in flight writes nothing more, and its lane goes on",
         arguments: AppendMethod.allCases, Moment.allCases)
-    func deleted(road: AppendMethod, moment: Moment) throws {
+    func deleted(appendMethod: AppendMethod, moment: Moment) throws {
         let disk = SimulatedDisk()
         let fileSystem = disk.mount()
         let store = try LogStore(
@@ -90,7 +90,7 @@ struct LogReleaseTests {
         ) { UniqueID(high: 1, low: 2) }
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
         let manager = LogManager(
-            store: store, lane: LogLane(queue: queue, timeSource: disk.clock, road: road))
+            store: store, lane: LogLane(queue: queue, timeSource: disk.clock, appendMethod: appendMethod))
         weak var deleted: PartitionLog?
         do {
             let log = try manager.create(LogFixture.partition, settings: LogFixture.smallSegments())
@@ -102,7 +102,7 @@ struct LogReleaseTests {
         try manager.delete(LogFixture.partition, id: (1, 2))
         #expect(deleted == nil)
         let writes = disk.count(.write)
-        let isWriting = road == .queued && (moment == .flushed || moment == .submitted)
+        let isWriting = appendMethod == .queued && (moment == .flushed || moment == .submitted)
         manager.lane.flush()
         while queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
         #expect(disk.count(.write) == writes + (isWriting ? 1 : 0))

@@ -32,10 +32,10 @@ struct LostAppendTests {
     private static let noRoomForRecords = DiskFault(
         [.write], paths: .hasSuffix(".log"), trigger: .from(1), effect: .fail(.noSpace))
 
-    private func fixture(road: AppendMethod = .direct) throws -> LogFixture {
+    private func fixture(appendMethod: AppendMethod = .direct) throws -> LogFixture {
         var configuration = LogFixture.smallSegments()
         configuration.preallocatesSegments = false
-        return try LogFixture(configuration: configuration, road: road)
+        return try LogFixture(configuration: configuration, appendMethod: appendMethod)
     }
 
     private func append(
@@ -64,8 +64,8 @@ struct LostAppendTests {
     @Test(
         "producers are known as far as the log goes, at once, when its leader epochs find no room",
         arguments: AppendMethod.allCases)
-    func exactAtOnce(road: AppendMethod) throws {
-        let fixture = try fixture(road: road)
+    func exactAtOnce(appendMethod: AppendMethod) throws {
+        let fixture = try fixture(appendMethod: appendMethod)
         var log = try fixture.open()
         _ = try append(to: log, producer: 5, sequence: 0)
         fixture.settle()
@@ -136,8 +136,8 @@ struct LostAppendTests {
     @Test(
         "a batch is refused whose segment is rolled when that loses the batch before it",
         arguments: AppendMethod.allCases)
-    func rollThatLoses(road: AppendMethod) throws {
-        let fixture = try fixture(road: road)
+    func rollThatLoses(appendMethod: AppendMethod) throws {
+        let fixture = try fixture(appendMethod: appendMethod)
         let log = try fixture.open()
         _ = try append(to: log, sequence: 0)
         fixture.settle()

@@ -23,8 +23,8 @@ struct PartitionLogTests {
     }
 
     @Test("reads back what was appended, over many segments", arguments: AppendMethod.allCases)
-    func roundTrip(road: AppendMethod) throws {
-        let fixture = try LogFixture(road: road)
+    func roundTrip(appendMethod: AppendMethod) throws {
+        let fixture = try LogFixture(appendMethod: appendMethod)
         let log = try fixture.open()
         try fill(log, fixture, count: 300)
         #expect(log.logEndOffset == Offset(300))
@@ -43,8 +43,8 @@ struct PartitionLogTests {
     }
 
     @Test("syncs at once what is written and not yet synced", arguments: AppendMethod.allCases)
-    func syncNow(road: AppendMethod) throws {
-        let fixture = try LogFixture(road: road)
+    func syncNow(appendMethod: AppendMethod) throws {
+        let fixture = try LogFixture(appendMethod: appendMethod)
         let log = try fixture.open()
         _ = try log.appendAsLeader(TestBatches.batch(), leaderEpoch: LeaderEpoch(0), durably: false)
         fixture.settle()
@@ -54,8 +54,8 @@ struct PartitionLogTests {
     }
 
     @Test("opens without reading after a clean close, and goes on", arguments: AppendMethod.allCases)
-    func cleanRestart(road: AppendMethod) throws {
-        let fixture = try LogFixture(road: road)
+    func cleanRestart(appendMethod: AppendMethod) throws {
+        let fixture = try LogFixture(appendMethod: appendMethod)
         let log = try fixture.open()
         try fill(log, fixture, count: 200)
         let point = try log.close()
@@ -69,9 +69,9 @@ struct PartitionLogTests {
     }
 
     @Test("keeps every synced record over a power cut", arguments: AppendMethod.allCases, 1...20)
-    func powerCut(road: AppendMethod, seed: UInt64) throws {
+    func powerCut(appendMethod: AppendMethod, seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
-        let fixture = try LogFixture(seed: seed, road: road)
+        let fixture = try LogFixture(seed: seed, appendMethod: appendMethod)
         var log = try fixture.open()
         var synced = Offset.zero
         for round in 0..<6 {

@@ -82,7 +82,7 @@ struct OffsetCheckpointTests {
         let text = try #require(error).description
         #expect(
             text == "/d/c, line 3: the offset \"5\\u{1B}[2J\" is not a number of 0 or more;"
-                + " restore the file or remove it, then its offsets are worked out anew")
+                + " restore the file or remove it, then its offsets are recomputed")
     }
 
     @Test("a missing file is none, a file past the bound is refused unread")

@@ -387,7 +387,7 @@ struct ControllerTests {
         }
         let metadata = try PartitionMetadata.read("/data/known-1/partition.metadata", again.fileSystem)
         #expect(metadata?.topicID == made.id)
-        #expect(fixture.sink.lines(containing: "log set aside").count == 3)
+        #expect(fixture.sink.lines(containing: "stray log renamed").count == 3)
         let settled = again.store.recoverLogs(
             choosing: rule.choice, newID: newID, run: { $0.forEach { $0() } })
         #expect(settled.count == 2)

@@ -9,7 +9,8 @@ import Testing
 
 @Suite("Delegation tokens")
 struct DelegationTokenTests {
-    private static let terms = DelegationTokenOptions(maximumMilliseconds: 10_000, renewalMilliseconds: 1_000)
+    private static let options = DelegationTokenOptions(
+        maximumMilliseconds: 10_000, renewalMilliseconds: 1_000)
     private static let alice = Principal(name: "alice")
     private static let bob = Principal(name: "bob")
 
@@ -32,7 +33,8 @@ struct DelegationTokenTests {
         func create(milliseconds: Int64 = -1) throws -> DelegationTokenRecord {
             try run(
                 CreateDelegationToken(
-                    owner: alice, requester: alice, renewers: [bob], milliseconds: milliseconds, terms: terms)
+                    owner: alice, requester: alice, renewers: [bob], milliseconds: milliseconds,
+                    options: options)
             )
         }
 
@@ -57,7 +59,7 @@ struct DelegationTokenTests {
         #expect(token.owner == "User:alice" && token.renewers == ["User:bob"])
         #expect(token.expirationTimestamp == 1_001_000 && token.maxTimestamp == 1_010_000)
         #expect(try cluster.create(milliseconds: 500).expirationTimestamp == 1_000_500)
-        let renewal = MoveDelegationTokenEnd.Change.renew(milliseconds: -1, Self.terms)
+        let renewal = MoveDelegationTokenEnd.Change.renew(milliseconds: -1, Self.options)
         for now in stride(from: Int64(1_000_900), through: 1_009_900, by: 900) {
             cluster.now = now
             let end = try cluster.run(
@@ -79,7 +81,7 @@ struct DelegationTokenTests {
         let carol = Principal(name: "carol")
         #expect(cluster.refusal(token, carol, .expire(milliseconds: -1)) == .delegationTokenOwnerMismatch)
         #expect(
-            cluster.refusal(token, carol, .renew(milliseconds: 1, Self.terms))
+            cluster.refusal(token, carol, .renew(milliseconds: 1, Self.options))
                 == .delegationTokenOwnerMismatch
         )
         #expect(cluster.refusal(token, Self.bob, .expire(milliseconds: 100)) == nil)

@@ -53,7 +53,7 @@ struct DirectoryCommandTests {
         #expect(image.brokers[1]?.directories == [directory(2)])
         #expect(image.topics["a"]?.partitions.map(\.leader) == [2, 1])
         #expect(image.topics["a"]?.partitions.map(\.inSyncReplicas) == [[2], [1, 2]])
-        // It is no news any more, and the replica does not come back to lead.
+        // The failure is already known, and the replica does not come back to lead.
         #expect(try !image.run(heartbeat).isFenced)
         #expect(
             try image.run(ElectLeaders(.preferred, nil)).map { $0.refusal?.code } == [

@@ -23,7 +23,7 @@ final class LogSimulation {
     let census: Census
     let sink = RecordingLogSink()
     let settings: LogConfiguration
-    let road: AppendMethod
+    let appendMethod: AppendMethod
     let recycleByteCount: Int64
     var model = LogModel()
     private(set) var store: LogStore!
@@ -78,7 +78,7 @@ final class LogSimulation {
         var generator = SeededGenerator(seed: seed)
         disk = SimulatedDisk(seed: generator.next(), clock: clock)
         census = Census(disk)
-        road = generator.chance(1, in: 2) ? .direct : .queued
+        appendMethod = generator.chance(1, in: 2) ? .direct : .queued
         recycleByteCount = generator.chance(1, in: 2) ? 1 << 20 : 0
         var settings = LogConfiguration()
         settings.segmentByteCount = Int(2400 + generator.next() % 4096)
@@ -112,7 +112,7 @@ final class LogSimulation {
         log.observer = listener
         census.note(log, "log")
         census.note(log.commit, "group commit")
-        existence = log.birth == nil ? .there : .undecided
+        existence = log.pendingCreation == nil ? .there : .undecided
     }
 
     /// Lets go of a process that is gone, whatever was in flight, and shows that nothing else holds it.
@@ -141,7 +141,8 @@ final class LogSimulation {
             return UniqueID(high: nextID, low: nextID)
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
-        manager = LogManager(store: store, lane: LogLane(queue: queue, timeSource: clock, road: road))
+        manager = LogManager(
+            store: store, lane: LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod))
         census.note(store, "store")
         census.note(queue, "queue")
         census.note(manager, "manager")

@@ -12,8 +12,8 @@ enum QueueKind: String, CaseIterable, Sendable, CustomStringConvertible {
 
     func make() throws -> any AppendQueue {
         switch self {
-        case .ringLinked: try RingAppendQueue(road: .linked)
-        case .ringInline: try RingAppendQueue(road: .inline)
+        case .ringLinked: try RingAppendQueue(writeMethod: .linked)
+        case .ringInline: try RingAppendQueue(writeMethod: .inline)
         case .ringOfEight: try RingAppendQueue(entries: 8)
         case .epoll: try EpollAppendQueue()
         case .epollWithOneThread: try EpollAppendQueue(syncThreads: 1)

@@ -21,13 +21,13 @@ struct SerialWorkersTests {
     func hangingKey() {
         let workers = SerialWorkers<String>(queueLimit: 2, name: "test")
         let (began, release, done) = (Pause(), Pause(), Pause())
-        let patience: UInt64 = 60_000_000_000
+        let timeoutNanoseconds: UInt64 = 60_000_000_000
         #expect(
             workers.submit(for: "slow") {
                 began.end()
-                release.wait(nanoseconds: patience)
+                release.wait(nanoseconds: timeoutNanoseconds)
             })
-        began.wait(nanoseconds: patience)
+        began.wait(nanoseconds: timeoutNanoseconds)
         let seen = Locked<[String]>([])
         let taken = (0..<3).map { _ in workers.submit(for: "slow") { seen.withLock { $0.append("slow") } } }
         #expect(taken == [true, true, false])
@@ -36,7 +36,7 @@ struct SerialWorkersTests {
                 seen.withLock { $0.append("fast") }
                 done.end()
             })
-        done.wait(nanoseconds: patience)
+        done.wait(nanoseconds: timeoutNanoseconds)
         release.end()
         workers.finish()
         #expect(seen.withLock { $0 } == ["fast", "slow", "slow"])

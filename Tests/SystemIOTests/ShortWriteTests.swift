@@ -64,7 +64,7 @@ struct ShortWriteTests {
             let path = directory.file("file")
             let file = try PosixFileSystem().open(path, .createNew)
             Self.limitFiles(to: Self.limit)
-            let queue = try RingAppendQueue(road: .linked)
+            let queue = try RingAppendQueue(writeMethod: .linked)
             let recorder = Recorder()
             let bytes = Self.bytes(Self.limit * 3)
             let buffer = IOBuffer(copying: bytes)

@@ -129,8 +129,8 @@ struct SocketTests {
         #expect(ends.nonBlocking.peekFour().0 == .wouldBlock)
         try ends.blocking.send(BufferSlice(IOBuffer(copying: [1, 2, 3, 4])))
         #expect(ends.nonBlocking.peekFour().1 == 0x0102_0304)
-        // A wait comes to an end by patience, or by somebody who disconnects.
-        try ends.blocking.setPatience(milliseconds: 1)
+        // A wait comes to an end at the time-out, or when the peer disconnects.
+        try ends.blocking.setTimeout(milliseconds: 1)
         let room = IOBuffer(byteCount: 4)
         let error = #expect(throws: IOError.self) { try ends.blocking.receive(into: room, 0..<4) }
         #expect(error?.errno == .wouldBlock)
@@ -146,11 +146,11 @@ struct SocketTests {
         (client, server) = try pair()
         let number = try #require(client).duplicatedDescriptor()
         client = nil
-        try server.setPatience(milliseconds: 1)
+        try server.setTimeout(milliseconds: 1)
         let room = IOBuffer(byteCount: 4)
         #expect(throws: IOError.self) { try server.receive(into: room, 0..<4) }
         close(number)
-        try server.setPatience(milliseconds: 10_000)
+        try server.setTimeout(milliseconds: 10_000)
         #expect(try server.receive(into: room, 0..<4) == 0)
     }
 

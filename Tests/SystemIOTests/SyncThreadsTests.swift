@@ -8,10 +8,10 @@ import Testing
 struct SyncThreadsTests {
     @Test("a device that hangs takes its own share of the threads only")
     func hangingDevice() throws {
-        let (release, fastEnded, patience) = (Pause(), Pause(), 30_000_000_000 as UInt64)
+        let (release, fastEnded, timeout) = (Pause(), Pause(), 30_000_000_000 as UInt64)
         let ended = Locked<[UInt64]>([])
         let threads = SyncThreads(limit: 2, event: try EventDescriptor()) { job in
-            if job.device == 1 { release.wait(nanoseconds: patience) }
+            if job.device == 1 { release.wait(nanoseconds: timeout) }
             ended.withLock { $0.append(job.device) }
             if job.device == 2 { fastEnded.end() }
             return nil
@@ -19,7 +19,7 @@ struct SyncThreadsTests {
         defer { threads.stop() }
         for index in 0..<10 { try threads.add(.init(descriptor: -1, device: 1, index: index)) }
         try threads.add(.init(descriptor: -1, device: 2, index: 10))
-        fastEnded.wait(nanoseconds: patience)
+        fastEnded.wait(nanoseconds: timeout)
         #expect(ended.withLock { $0 } == [2])
         release.end()
         var done: Set<Int> = []

@@ -99,7 +99,7 @@ struct SendingTests {
         }
         #expect(client.received.count == 504)
         #expect(reasons == [.shortFile(file.path)])
-        #expect(server.sink.lines(containing: "connection given up", "shorter").count == 1)
+        #expect(server.sink.lines(containing: "connection aborted", "shorter").count == 1)
         #expect(server.lane.counters.refused(.shortFile) == 1)
     }
 

@@ -58,7 +58,7 @@ struct TimeOutTests {
         #expect(server.lane.connections.count == (beginning.isEmpty ? 1 : 0))
         #expect(server.lane.counters.refused(.frameTooSlow) == (beginning.isEmpty ? 0 : 1))
         #expect(
-            server.sink.lines(containing: "given up", "not finished in time").count
+            server.sink.lines(containing: "connection aborted", "not finished in time").count
                 == (beginning.isEmpty ? 0 : 1))
     }
 
@@ -125,6 +125,6 @@ struct TimeOutTests {
         }
         server.advance(milliseconds: 601_000)
         #expect(reasons == [.stalled])
-        #expect(server.sink.lines(containing: "connection given up", "does not take").count == 1)
+        #expect(server.sink.lines(containing: "connection aborted", "does not read").count == 1)
     }
 }

@@ -6,7 +6,7 @@ internal import TextFormats
 
 /// How far groups are behind, and where they do not get further.
 enum LagEndpoints {
-    private static let patience = Parameter.query(
+    private static let stallParameter = Parameter.query(
         "patienceMs", .integer(0...86_400_000, .milliseconds), standard: "60000",
         "a group stands still if it has not committed for so long although a record waits for it")
 
@@ -14,7 +14,7 @@ enum LagEndpoints {
         Endpoint(
             "GET", "/api/v1/lag", "listLag",
             "Lag of all groups, and the partitions in which they stand still.",
-            parameters: [patience],
+            parameters: [stallParameter],
             answer: .json(
                 .object([
                     SchemaField("groups", .list(.named("GroupLagSummary"))),
@@ -24,7 +24,7 @@ enum LagEndpoints {
                 ])), run: list),
         Endpoint(
             "GET", "/api/v1/lag/{group}", "getLag", "Lag of a group in each partition, with its members.",
-            parameters: [.path("group", .text, "the group"), patience],
+            parameters: [.path("group", .text, "the group"), stallParameter],
             answer: .json(.named("GroupLag")), refusals: [404], run: describe),
     ]
 
@@ -140,20 +140,20 @@ enum LagEndpoints {
         let partitions = Set(committed.values.joined().map(\.partition))
         let starts = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.earliest, call)
         let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
-        let (now, patience) = (call.timestamp, call.integer(Self.patience.name))
+        let (now, stallMilliseconds) = (call.timestamp, call.integer(Self.stallParameter.name))
         var found: [Found] = []
         var readCount = 0
         for group in groups {
             for entry in committed[group.groupID] ?? [] {
                 guard var progress = progress(entry, starts, ends) else { continue }
                 // Only records that may turn out to be old are worth a read.
-                let isSilent = now.subtractingSaturated(entry.milliseconds ?? now) >= patience
+                let isSilent = now.subtractingSaturated(entry.milliseconds ?? now) >= stallMilliseconds
                 if isSilent, progress.offset >= progress.startOffset, progress.lag > 0, readCount < readLimit
                 {
                     readCount += 1
                     progress.nextMilliseconds = timestamp(entry.partition, at: entry.offset, call)
                 }
-                if GroupStandstill.isStill(progress, now: now, patience: patience) {
+                if GroupStandstill.isStill(progress, now: now, stallMilliseconds: stallMilliseconds) {
                     found.append(Found(group: group.groupID, place: entry.partition, progress: progress))
                 }
             }
@@ -206,7 +206,7 @@ enum LagEndpoints {
         let partitions = Set(committed.keys).union(group.members.flatMap(\.partitions))
         let starts = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.earliest, call)
         let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
-        let patience = call.integer(Self.patience.name)
+        let stallMilliseconds = call.integer(Self.stallParameter.name)
         var total: Int64 = 0
         var readCount = 0
         return HTTPAnswer.json { json in
@@ -246,7 +246,9 @@ enum LagEndpoints {
                             recordCount: lag, next: progress.nextMilliseconds.map { Timestamp($0) },
                             now: Timestamp(call.timestamp))
                         json.field("lagMs", age)
-                        guard GroupStandstill.isStill(progress, now: call.timestamp, patience: patience)
+                        guard
+                            GroupStandstill.isStill(
+                                progress, now: call.timestamp, stallMilliseconds: stallMilliseconds)
                         else { return json.nullField("standstill") }
                         json.object("standstill") {
                             write(GroupStandstill.reason(progress, place, group), progress, &$0)

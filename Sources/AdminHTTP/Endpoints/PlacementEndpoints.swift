@@ -60,7 +60,7 @@ enum PlacementEndpoints {
         let subject = "partition \(partition) of topic \(topic)"
         let response = try call.ask(
             AlterPartitionReassignmentsRequest(
-                timeoutMilliseconds: call.patience,
+                timeoutMilliseconds: call.timeoutMilliseconds,
                 topics: [
                     .init(name: topic, partitions: [.init(partitionIndex: partition, replicas: replicas)])
                 ]), version: 0)
@@ -88,7 +88,7 @@ enum PlacementEndpoints {
         let response = try call.ask(
             ElectLeadersRequest(
                 electionType: Int8(type), topicPartitions: [.init(topic: topic, partitions: [partition])],
-                timeoutMilliseconds: call.patience), version: 2)
+                timeoutMilliseconds: call.timeoutMilliseconds), version: 2)
         try RequestRefusal.check(response.errorCode, subject: subject)
         if let result = response.replicaElectionResults.first?.partitionResult.first,
             // The right leader leads already.

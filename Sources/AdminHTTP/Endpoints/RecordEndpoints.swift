@@ -82,7 +82,7 @@ enum RecordEndpoints {
             throw .bodyTooLong
         }
         let request = ProduceRequest(
-            acks: -1, timeoutMilliseconds: call.patience,
+            acks: -1, timeoutMilliseconds: call.timeoutMilliseconds,
             topicData: [
                 ProduceRequest.TopicProduceData(
                     name: topic,
@@ -128,7 +128,7 @@ enum RecordEndpoints {
         let begin = try begin(place, call)
         return try fetch(
             place, from: begin, byteCount: Int32(call.integer("maxBytes")),
-            waitMilliseconds: min(Int32(call.integer("waitMs")), call.patience), call
+            waitMilliseconds: min(Int32(call.integer("waitMs")), call.timeoutMilliseconds), call
         ).map { fetched throws(RequestRefusal) in try page(fetched, of: place, from: begin, call) }
     }
 

@@ -120,7 +120,8 @@ enum ReplicationEndpoints {
         .OngoingPartitionReassignment]
     {
         let response = try call.ask(
-            ListPartitionReassignmentsRequest(timeoutMilliseconds: call.patience, topics: nil), version: 0)
+            ListPartitionReassignmentsRequest(timeoutMilliseconds: call.timeoutMilliseconds, topics: nil),
+            version: 0)
         try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "the reassignments")
         return Dictionary(
             response.topics.flatMap { topic in

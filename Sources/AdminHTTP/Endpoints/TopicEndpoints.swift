@@ -181,7 +181,7 @@ enum TopicEndpoints {
                         configs: settings.map {
                             CreateTopicsRequest.CreatableTopicConfig(name: $0.name, value: $0.value)
                         })
-                ], timeoutMilliseconds: call.patience), version: 7)
+                ], timeoutMilliseconds: call.timeoutMilliseconds), version: 7)
         guard let result = response.topics.first else {
             throw RequestRefusal(.unknownServerError, nil, subject: "topic \(name)")
         }
@@ -195,7 +195,7 @@ enum TopicEndpoints {
         let response = try call.ask(
             DeleteTopicsRequest(
                 topics: [DeleteTopicsRequest.DeleteTopicState(name: name)],
-                timeoutMilliseconds: call.patience), version: 6)
+                timeoutMilliseconds: call.timeoutMilliseconds), version: 6)
         guard let result = response.responses.first else {
             throw RequestRefusal(.unknownServerError, nil, subject: "topic \(name)")
         }

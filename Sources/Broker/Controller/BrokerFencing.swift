@@ -12,14 +12,14 @@ internal import Transport
 /// | is paused, or cut off | its missing heartbeats | `broker.session.timeout.ms` |
 final class BrokerFencing: TimerHandler {
     private let core: LaneCore
-    private unowned let seat: LocalQuorumMember
+    private unowned let quorumMember: LocalQuorumMember
     private var sessions = BrokerSessions()
     private var losses = BrokerLossCheck()
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
+    init(_ core: LaneCore, _ quorumMember: LocalQuorumMember) {
         self.core = core
-        self.seat = seat
+        self.quorumMember = quorumMember
     }
 
     private var sessionNanoseconds: UInt64 {
@@ -30,8 +30,8 @@ final class BrokerFencing: TimerHandler {
     func begin() {
         end()
         // A single broker would only fence itself.
-        if seat.isAlone { return }
-        let brokers = seat.controller.image.brokers
+        if quorumMember.isAlone { return }
+        let brokers = quorumMember.controller.image.brokers
         sessions.begin(brokers.sorted.map(\.id), now: core.lane.now)
         schedule()
         for broker in brokers.unfenced { probe(broker.id) }
@@ -56,8 +56,8 @@ final class BrokerFencing: TimerHandler {
 
     /// Finds out whether a broker's process has ended. Called when a connection of its heartbeats was closed.
     func probe(_ brokerID: Int32) {
-        guard seat.controller.isActive, !seat.isAlone, brokerID != core.nodeID else { return }
-        take(losses.connectionClosed(by: brokerID, seat.controller.image))
+        guard quorumMember.controller.isActive, !quorumMember.isAlone, brokerID != core.nodeID else { return }
+        take(losses.connectionClosed(by: brokerID, quorumMember.controller.image))
     }
 
     private func take(_ step: BrokerLossCheck.Step?) {
@@ -74,7 +74,7 @@ final class BrokerFencing: TimerHandler {
 
     private func ask(_ brokerID: Int32, epoch: Int64) {
         let end: (BrokerLossCheck.Answer) -> Void = { [weak self] answer in
-            guard let self, seat.controller.isActive else { return }
+            guard let self, quorumMember.controller.isActive else { return }
             take(losses.probeEnded(brokerID, brokerEpoch: epoch, answer))
         }
         guard let peer = core.peer(brokerID) else { return end(.silent) }
@@ -84,7 +84,7 @@ final class BrokerFencing: TimerHandler {
     private func fence(_ brokerID: Int32, epoch: Int64? = nil, _ reason: String) {
         core.logger.log(
             .warn, "broker fenced", [LogField("broker", brokerID), LogField("reason", reason)])
-        seat.controller.submit(FenceBroker(brokerID: brokerID, brokerEpoch: epoch)) { _ in }
+        quorumMember.controller.submit(FenceBroker(brokerID: brokerID, brokerEpoch: epoch)) { _ in }
     }
 
     // MARK: Sessions
@@ -96,9 +96,10 @@ final class BrokerFencing: TimerHandler {
 
     func timerFired(_ tag: UInt64) {
         timer = nil
-        guard seat.controller.isActive else { return }
+        guard quorumMember.controller.isActive else { return }
         let expired = sessions.expired(
-            of: seat.controller.image.brokers.unfenced.map(\.id), sessionNanoseconds: sessionNanoseconds,
+            of: quorumMember.controller.image.brokers.unfenced.map(\.id),
+            sessionNanoseconds: sessionNanoseconds,
             now: core.lane.now)
         schedule()
         for broker in expired {

@@ -36,7 +36,7 @@ final class BrokerMembership {
     private var reportedFailures: Set<DirectoryID> = []
 
     private static let registrationPause: Int64 = 1_000
-    private static let impatientPause: Int64 = 20
+    private static let shortPause: Int64 = 20
 
     init(_ core: LaneCore, _ client: any ControllerClient) {
         self.core = core
@@ -81,8 +81,8 @@ final class BrokerMembership {
         // The stored epoch saves most starts the wait for metadata.
         registration.knownEpoch = max(
             core.logs.store.lastBrokerEpoch ?? -1, client.image.brokers[core.nodeID]?.epoch ?? -1)
-        let patience = Int64(core.settings[BrokerSettings.registrationMilliseconds])
-        client.send(registration, milliseconds: patience) { [weak self] result in
+        let timeout = Int64(core.settings[BrokerSettings.registrationMilliseconds])
+        client.send(registration, milliseconds: timeout) { [weak self] result in
             guard let self, state == .registering else { return }
             switch result {
             case .success(let granted):
@@ -96,7 +96,7 @@ final class BrokerMembership {
                 core.logger.log(
                     isBehind ? .debug : .warn, "broker not registered",
                     [LogField("error", refusal.code), LogField("reason", refusal.message)])
-                let pause = isBehind ? Self.impatientPause : Self.registrationPause
+                let pause = isBehind ? Self.shortPause : Self.registrationPause
                 core.lane.schedule(afterMilliseconds: pause) { [weak self] in self?.register() }
             }
         }
@@ -166,7 +166,7 @@ final class BrokerMembership {
             // Clients wait for the partitions that this broker leads, and a shutdown for their new leaders:
             // the controller is asked again soon.
             if state == .serving && outcome.isFenced || state == .leaving {
-                core.lane.schedule(afterMilliseconds: Self.impatientPause) { [weak self] in
+                core.lane.schedule(afterMilliseconds: Self.shortPause) { [weak self] in
                     self?.sendHeartbeat()
                 }
             }

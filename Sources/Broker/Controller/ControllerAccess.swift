@@ -11,17 +11,17 @@ internal import Transport
 /// | `send` | a command of this broker's own, decided by the active controller, wherever that is |
 /// | `perform` | anything else that needs this node's controller |
 final class ControllerAccess: @unchecked Sendable {
-    // @unchecked: `host` and `seat` are touched on the first lane only.
+    // @unchecked: `host` and `quorumMember` are touched on the first lane only.
 
     private let lanes: [Lane]
     private(set) var host: ControllerHost?
-    /// The seat of `host`, which each turn of the first lane uses.
-    private(set) var seat: LocalQuorumMember?
+    /// The quorum member of `host`, which each turn of the first lane uses.
+    private(set) var quorumMember: LocalQuorumMember?
 
     /// How long a command of this broker's own looks for an active controller.
     private static let searchMilliseconds: Int64 = 10_000
 
-    static let stopped = CommandRefusal(.notController, "the node stops")
+    static let stopped = CommandRefusal(.notController, "the node is shutting down")
 
     /// - Parameter lanes: all lanes of the node.
     init(_ lanes: [Lane]) { self.lanes = lanes }
@@ -29,14 +29,14 @@ final class ControllerAccess: @unchecked Sendable {
     /// On the first lane.
     func start(_ host: ControllerHost) {
         self.host = host
-        seat = host.seat
+        quorumMember = host.quorumMember
     }
 
     /// On the first lane, before its logs are closed.
     func stop() {
         host?.stop()
         host = nil
-        seat = nil
+        quorumMember = nil
     }
 
     /// Calls `work` on the controller's lane; with nil, and possibly on the calling thread, if the node
@@ -60,20 +60,20 @@ final class ControllerAccess: @unchecked Sendable {
     /// Has this node's controller decide a command.
     ///
     /// - Parameters:
-    ///   - caller: the client whose quota the command counts against, if `terms` say so.
+    ///   - caller: the client whose quota the command counts against, if `options` says so.
     ///   - lane: the calling lane.
     ///   - completion: called once, on `lane`, when all lanes of this node know what was committed, or
     ///     earlier
-    ///     if `terms` have a time-out.
+    ///     if `options` has a time-out.
     // Not specialized, for the build time: decision 0020.
     @_semantics("optimize.sil.specialize.generic.never")
     func submit<Command: ControllerCommand>(
-        _ command: Command, _ terms: ControllerCommandOptions<Command> = ControllerCommandOptions(),
+        _ command: Command, _ options: ControllerCommandOptions<Command> = ControllerCommandOptions(),
         for caller: Caller,
         on lane: Lane,
         completion: @escaping @Sendable (CommandAnswer<Command.Outcome>) -> Void
     ) {
-        let timeout = terms.timeoutMilliseconds
+        let timeout = options.timeoutMilliseconds
         let wait = CommandWait(lane, timeoutMilliseconds: timeout, completion)
         // A time-out of 0 asks for an answer before the commit, not for haste.
         let deadline = lane.moment(afterMilliseconds: timeout.flatMap { $0 > 0 ? $0 : nil } ?? .max)
@@ -87,7 +87,7 @@ final class ControllerAccess: @unchecked Sendable {
                 lane.perform { wait.end(.failure(.timedOut(timeout ?? 0))) }
                 return
             }
-            host.decide(command, terms, for: caller) { result, pause in
+            host.decide(command, options, for: caller) { result, pause in
                 lane.perform { wait.noteDecided(result, pauseMilliseconds: pause) }
             } completion: { result in
                 LaneBarrier.wait(for: lanes, then: lane) { wait.end(result) }

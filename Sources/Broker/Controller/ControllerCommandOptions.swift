@@ -23,9 +23,9 @@ extension ControllerCommandOptions where Command: MutatingCommand {
     ///
     /// - Parameter isStrict: refuses what exceeds the quota; otherwise it is done, and the client paused.
     static func counted(isStrict: Bool, timeoutMilliseconds: Int64?) -> ControllerCommandOptions {
-        var terms = ControllerCommandOptions(timeoutMilliseconds: timeoutMilliseconds)
-        terms.charge = MutationCharge(isStrict: isStrict)
-        return terms
+        var options = ControllerCommandOptions(timeoutMilliseconds: timeoutMilliseconds)
+        options.charge = MutationCharge(isStrict: isStrict)
+        return options
     }
 }
 

@@ -31,19 +31,19 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     // @unchecked: touched on the first lane only.
 
     let core: LaneCore
-    let seat: LocalQuorumMember
+    let quorumMember: LocalQuorumMember
     let feed: MetadataFeed
     private let mutations: MutationQuotas
-    private(set) lazy var fencing = BrokerFencing(core, seat)
-    private(set) lazy var upkeep = PartitionUpkeep(core, seat)
-    private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, seat)
+    private(set) lazy var fencing = BrokerFencing(core, quorumMember)
+    private(set) lazy var upkeep = PartitionUpkeep(core, quorumMember)
+    private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
     /// Writes snapshots, so that the lane does not wait for the disk.
     private let workers: BlockingWork
     private var lastLeaderID: Int32?
 
-    var controller: Controller { seat.controller }
+    var controller: Controller { quorumMember.controller }
     var image: MetadataImage { controller.image }
     var committedOffset: Offset { controller.committedOffset }
 
@@ -60,7 +60,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         mutations = MutationQuotas(
             windowCount: settings[BrokerSettings.controllerQuotaWindows],
             windowSeconds: settings[BrokerSettings.controllerQuotaWindowSeconds])
-        seat = try LocalQuorumMember(core, endpoints: endpoints, logger: logger)
+        quorumMember = try LocalQuorumMember(core, endpoints: endpoints, logger: logger)
     }
 
     // MARK: Start and stop
@@ -71,7 +71,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     func start(registering registration: RegisterBroker) throws(ControllerError) -> MetadataImage? {
         if core.configuration.isWholeQuorum {
             if try controller.start(registering: registration) {
-                seat.isAlone = true
+                quorumMember.isAlone = true
                 let epoch = controller.image.brokers[core.nodeID]?.epoch ?? -1
                 membership.wasRegistered(registration, epoch: epoch)
                 return controller.image
@@ -82,7 +82,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         }
         _ = controller.observe(self)
         updatePolicy()
-        seat.updateTimer()
+        quorumMember.updateTimer()
         return nil
     }
 
@@ -106,9 +106,9 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     /// Another node is known or expected: from now on this one sends heartbeats and watches those of others.
     /// A single node needs neither.
     func meetOthers() {
-        guard seat.isAlone else { return }
-        seat.isAlone = false
-        seat.updateTimer()
+        guard quorumMember.isAlone else { return }
+        quorumMember.isAlone = false
+        quorumMember.updateTimer()
         membership.continueWithOthers()
         if controller.isActive { beginToLead() }
     }
@@ -129,7 +129,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         membership.end()
         endLeading()
         feed.stop()
-        seat.stop()
+        quorumMember.stop()
     }
 
     // MARK: The active controller
@@ -137,7 +137,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     var route: ControllerRoute {
         if controller.isActive || controller.isOnlyVoter { return .here }
         guard let leader = controller.leaderID, leader != core.nodeID,
-            let address = seat.address(ofController: leader)
+            let address = quorumMember.address(ofController: leader)
         else { return .unknown }
         return .node(leader, address)
     }
@@ -186,11 +186,11 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     ///     which the client is to be paused.
     ///   - completion: called when it is committed.
     func decide<Command: ControllerCommand>(
-        _ command: Command, _ terms: ControllerCommandOptions<Command>, for caller: Caller,
+        _ command: Command, _ options: ControllerCommandOptions<Command>, for caller: Caller,
         decided: @escaping (Result<Command.Outcome, CommandRefusal>, Int64) -> Void,
         completion: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
     ) {
-        guard let charge = terms.charge, let quota = mutations.quota(of: caller) else {
+        guard let charge = options.charge, let quota = mutations.quota(of: caller) else {
             return controller.submit(command, decided: { decided($0, 0) }, completion: completion)
         }
         var command = command
@@ -251,7 +251,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         }
         feed.publish(update)
         // A broker that has yet to start was registered on its behalf.
-        if seat.isAlone, controller.image.brokers.count > 1 { meetOthers() }
+        if quorumMember.isAlone, controller.image.brokers.count > 1 { meetOthers() }
         metadataMoved()
     }
 

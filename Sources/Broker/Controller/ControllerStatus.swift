@@ -41,7 +41,9 @@ extension ControllerHost {
         let image = controller.image
         return ControllerStatus(
             leaderID: controller.leaderID ?? -1,
-            leaderAddress: controller.leaderID.flatMap { seat.address(ofController: $0) }.map { "\($0)" },
+            leaderAddress: controller.leaderID.flatMap { quorumMember.address(ofController: $0) }.map {
+                "\($0)"
+            },
             voterIDs: controller.voterIDs, isActive: controller.isActive,
             brokers: Dictionary(uniqueKeysWithValues: image.brokers.sorted.map { ($0.id, status(of: $0)) }),
             epoch: controller.epoch.rawValue,

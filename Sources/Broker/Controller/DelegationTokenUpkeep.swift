@@ -7,18 +7,18 @@ internal import Transport
 /// node is the active controller and there are any. On the first lane.
 final class DelegationTokenUpkeep {
     private let core: LaneCore
-    private unowned let seat: LocalQuorumMember
+    private unowned let quorumMember: LocalQuorumMember
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
+    init(_ core: LaneCore, _ quorumMember: LocalQuorumMember) {
         self.core = core
-        self.seat = seat
+        self.quorumMember = quorumMember
     }
 
     /// There may be tokens, or this node may have become the active controller.
     func begin() {
-        guard timer == nil, seat.controller.isActive,
-            seat.controller.image.credentials.delegationTokenCount > 0
+        guard timer == nil, quorumMember.controller.isActive,
+            quorumMember.controller.image.credentials.delegationTokenCount > 0
         else { return }
         let milliseconds = core.settings[BrokerSettings.delegationTokenCheckInterval]
         timer = core.lane.schedule(afterMilliseconds: milliseconds) { [weak self] in
@@ -34,7 +34,7 @@ final class DelegationTokenUpkeep {
     }
 
     private func removeExpired() {
-        seat.controller.submit(RemoveExpiredDelegationTokens()) { [weak self] result in
+        quorumMember.controller.submit(RemoveExpiredDelegationTokens()) { [weak self] result in
             guard let self else { return }
             if case .success(let count) = result, count > 0 {
                 core.logger.log(.info, "expired delegation tokens removed", [LogField("count", count)])

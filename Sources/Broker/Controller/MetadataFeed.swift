@@ -33,7 +33,7 @@ extension BrokerLane {
 
 /// Hands committed metadata from the controller to all lanes, in the order of the log. On the first lane.
 final class MetadataFeed {
-    /// Passes news on to a lane; called on the first lane.
+    /// Passes a metadata change on to a lane; called on the first lane.
     typealias Subscriber = (MetadataChange) -> Void
 
     private let subscribers: [Subscriber]
@@ -45,7 +45,7 @@ final class MetadataFeed {
 
     init(_ subscribers: [Subscriber]) { self.subscribers = subscribers }
 
-    private func tell(_ news: MetadataChange) { for subscriber in subscribers { subscriber(news) } }
+    private func tell(_ change: MetadataChange) { for subscriber in subscribers { subscriber(change) } }
 
     /// Begins to hand on metadata.
     /// - Parameter known: the metadata that the lanes have.

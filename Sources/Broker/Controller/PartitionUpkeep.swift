@@ -11,19 +11,19 @@ internal import Transport
 /// | the same, and when a broker has joined | topics get the replicas that they lack (`GrowReplicas`) |
 final class PartitionUpkeep {
     private let core: LaneCore
-    private unowned let seat: LocalQuorumMember
+    private unowned let quorumMember: LocalQuorumMember
     private var timer: TimerID?
 
-    init(_ core: LaneCore, _ seat: LocalQuorumMember) {
+    init(_ core: LaneCore, _ quorumMember: LocalQuorumMember) {
         self.core = core
-        self.seat = seat
+        self.quorumMember = quorumMember
     }
 
     /// This node has become the active controller.
     func begin() {
         end()
         // A single broker leads everything, and an idle one does not wake up.
-        if !seat.isAlone { schedule() }
+        if !quorumMember.isAlone { schedule() }
     }
 
     func end() {
@@ -36,7 +36,7 @@ final class PartitionUpkeep {
         timer = core.lane.schedule(afterMilliseconds: seconds.multipliedSaturated(by: 1000)) { [weak self] in
             guard let self else { return }
             timer = nil
-            guard seat.controller.isActive else { return }
+            guard quorumMember.controller.isActive else { return }
             balanceLeaders()
             growReplicas()
             schedule()
@@ -47,7 +47,7 @@ final class PartitionUpkeep {
         let command = BalanceLeaders(
             restoresPreferredLeaders: core.settings[BrokerSettings.autoLeaderRebalance],
             imbalancePercentage: core.settings[BrokerSettings.leaderImbalancePercentage])
-        seat.controller.submit(command) { [weak self] result in
+        quorumMember.controller.submit(command) { [weak self] result in
             guard let self, case .success(let outcome) = result, outcome.count > 0 else { return }
             core.logger.log(.info, "leaders moved", [LogField("partitions", outcome.count)])
             // Each command changes at least one partition, so this ends.
@@ -58,7 +58,7 @@ final class PartitionUpkeep {
     /// - Parameter joined: a broker that has just become active.
     func growReplicas(joined: Int32? = nil) {
         let command = InternalTopics.growReplicas(core.settings, joined: joined)
-        seat.controller.submit(command) { [weak self] result in
+        quorumMember.controller.submit(command) { [weak self] result in
             guard let self, case .success(let count) = result, count > 0 else { return }
             core.logger.log(.info, "replicas added", [LogField("partitions", count)])
         }

@@ -174,7 +174,7 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
         }
         guard runtime.stage == .active, !isOver else { return }
         core.logger.log(
-            .error, "records of a coordinator lost, it is loaded again",
+            .error, "coordinator records lost, reloading the coordinator",
             [LogField("partition", partition), LogField("reason", error)])
         reload()
     }

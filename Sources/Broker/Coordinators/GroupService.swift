@@ -15,20 +15,20 @@ final class GroupService: LaneService {
     private let core: LaneCore
     let shards: CoordinatorShards<GroupMachine>
     /// Shared by all shards.
-    private let surroundings: LaneGroupEnvironment
+    private let environment: LaneGroupEnvironment
 
     init(_ broker: BrokerLane) {
         let core = broker.core
         self.core = core
-        let surroundings = LaneGroupEnvironment(core)
-        self.surroundings = surroundings
+        let environment = LaneGroupEnvironment(core)
+        self.environment = environment
         shards = CoordinatorShards(of: .consumerOffsets) { partition in
             let codec = CompressionCodec(
                 rawValue: UInt8(clamping: core.settings[BrokerSettings.offsetsCompressionCodec]))
             return CoordinatorShard(
                 partition, codec: codec ?? .none, core: core,
                 commitMilliseconds: Int64(core.settings[BrokerSettings.offsetsCommitMilliseconds]),
-                make: { GroupMachine(core.settings.groups, surroundings: surroundings) })
+                make: { GroupMachine(core.settings.groups, environment: environment) })
         }
     }
 
@@ -54,7 +54,7 @@ final class GroupService: LaneService {
         let deleted = NameSet(delta.deletedTopics.values.map(\.name))
         let names = deleted.union(delta.topics.keys.compactMap { core.metadata.topics[$0]?.name })
         if names.isEmpty { return }
-        surroundings.noteChange()
+        environment.noteChange()
         for machine in shards.machines { machine.topicsChanged(names) }
         if !deleted.isEmpty { shards.submitToAll(.forgetTopics(deleted)) }
     }

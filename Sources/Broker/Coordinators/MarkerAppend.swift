@@ -27,7 +27,7 @@ final class MarkerAppend: ProduceWaiter {
             let leader = try core.leader(of: partition)
             let appended = try leader.append(
                 BufferSlice(IOBuffer(copying: batch)), acks: .all, origin: .coordinator,
-                terms: AppendOptions(markerVersion: end.transactionVersion), waiter: self, part: 0)
+                options: AppendOptions(markerVersion: end.transactionVersion), waiter: self, part: 0)
             if appended.isAcknowledged { reply(.none) }
         } catch {
             reply(ErrorMapping.code(error))

@@ -93,7 +93,7 @@ final class MarkerWriter {
         case .invalidProducerEpoch:
             // Later epochs are assigned only after all markers were written: the partition has this one.
             core.logger.log(
-                .warn, "a partition knows a later epoch than the marker of a transaction",
+                .warn, "transaction marker fenced by a later epoch at the partition",
                 [
                     LogField("transactionalID", order.transactionalID), LogField("partition", partition),
                     LogField("producerID", order.producer.id),

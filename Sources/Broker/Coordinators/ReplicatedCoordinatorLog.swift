@@ -67,7 +67,8 @@ final class ReplicatedCoordinatorLog: CoordinatorLog, ProduceWaiter {
             let leader = try core.leader(of: partition)
             let appended = try leader.append(
                 BufferSlice(IOBuffer(copying: batch)), acks: .all, origin: .coordinator,
-                terms: AppendOptions(verification: verification, markerVersion: markerVersion), waiter: self,
+                options: AppendOptions(verification: verification, markerVersion: markerVersion),
+                waiter: self,
                 part: 0)
             return appended.result.lastOffset + 1
         } catch {

@@ -58,9 +58,9 @@ struct TransactionClient {
     ///   - adds: adds the partitions to the transaction; otherwise verifies that it includes them.
     ///   - done: called once, on the asking lane, with a code for each partition.
     func ask(about what: TransactionPartitions, adds: Bool, done: @escaping ([ErrorCode]) -> Void) {
-        let patience = Int64(core.settings[BrokerSettings.transactionPatienceMilliseconds])
+        let timeout = Int64(core.settings[BrokerSettings.transactionMarkerWaitMilliseconds])
         ask(
-            about: what, adds: adds, until: core.lane.moment(afterMilliseconds: patience),
+            about: what, adds: adds, until: core.lane.moment(afterMilliseconds: timeout),
             pause: Self.firstPauseMilliseconds, done: done)
     }
 
@@ -97,7 +97,7 @@ struct TransactionClient {
     ///
     /// - Parameter done: called once, on the asking lane.
     func commitOffsets(
-        _ request: TxnOffsetCommitRequest, _ speech: TransactionVersion,
+        _ request: TxnOffsetCommitRequest, _ transactionVersion: TransactionVersion,
         done: @escaping (TxnOffsetCommitResponse) -> Void
     ) {
         guard let partition = GroupClient(broker: broker).partition(of: request.groupID) else {
@@ -106,12 +106,13 @@ struct TransactionClient {
         broker.ask(
             partition, lost: request.refused(.notCoordinator),
             work: { owner, reply in
-                Self.commitOffsets(request, speech, partition, on: owner, reply: reply)
+                Self.commitOffsets(request, transactionVersion, partition, on: owner, reply: reply)
             }, done: done)
     }
 
     private static func commitOffsets(
-        _ request: TxnOffsetCommitRequest, _ speech: TransactionVersion, _ partition: TopicPartition,
+        _ request: TxnOffsetCommitRequest, _ transactionVersion: TransactionVersion,
+        _ partition: TopicPartition,
         on owner: BrokerLane, reply: @escaping (TxnOffsetCommitResponse) -> Void
     ) {
         guard let leader = try? owner.core.leader(of: partition) else {
@@ -120,7 +121,7 @@ struct TransactionClient {
         let append = TransactionalAppend(
             partition: partition, transactionalID: request.transactionalID,
             producer: CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch),
-            sequence: .none, speech: speech)
+            sequence: .none, transactionVersion: transactionVersion)
         let verifier = owner.service(TransactionService.self).verifier
         verifier.confirm(append, at: leader) { confirmation in
             switch confirmation {

@@ -52,7 +52,7 @@ extension SettingValues {
         result.idExpiration = Int64(self[BrokerSettings.transactionalIDExpirationMilliseconds])
         result.timeoutCheck = Int64(self[BrokerSettings.transactionTimeoutCheckMilliseconds])
         result.expirationCheck = Int64(self[BrokerSettings.transactionExpiryCheckMilliseconds])
-        result.markerPatience = Int64(self[BrokerSettings.transactionPatienceMilliseconds])
+        result.markerWaitMilliseconds = Int64(self[BrokerSettings.transactionMarkerWaitMilliseconds])
         return result
     }
 }

@@ -14,13 +14,13 @@ final class TransactionVerifier {
         let partition: TopicPartition
         let producer: CoordinatorProducer
         let transactionalID: String
-        let speech: TransactionVersion
+        let transactionVersion: TransactionVersion
     }
 
     private struct Question: Hashable {
         let transactionalID: String
         let producer: CoordinatorProducer
-        let speech: TransactionVersion
+        let transactionVersion: TransactionVersion
     }
 
     private struct Pending {
@@ -50,15 +50,15 @@ final class TransactionVerifier {
         _ append: TransactionalAppend, at leader: LeaderReplica,
         done: @escaping (TransactionConfirmation) -> Void
     ) {
-        if append.speech != .adding, !core.settings[BrokerSettings.transactionVerification] {
+        if append.transactionVersion != .adding, !core.settings[BrokerSettings.transactionVerification] {
             return done(.confirmed(.none))
         }
         let place = Place(
             partition: append.partition, producer: append.producer,
-            transactionalID: append.transactionalID, speech: append.speech)
+            transactionalID: append.transactionalID, transactionVersion: append.transactionVersion)
         let verification = leader.log.beginVerification(
             of: append.producer.id, epoch: append.producer.epoch, sequence: append.sequence,
-            supportsEpochBump: append.speech == .adding)
+            supportsEpochBump: append.transactionVersion == .adding)
         if pending[place] != nil {
             pending[place]?.waiting.append(done)
             return
@@ -68,7 +68,8 @@ final class TransactionVerifier {
         }
         pending[place] = Pending(verification: verification, waiting: [done])
         let question = Question(
-            transactionalID: append.transactionalID, producer: append.producer, speech: append.speech)
+            transactionalID: append.transactionalID, producer: append.producer,
+            transactionVersion: append.transactionVersion)
         unasked[question, default: []].append(append.partition)
     }
 
@@ -83,12 +84,13 @@ final class TransactionVerifier {
     private func ask(_ question: Question, _ partitions: [TopicPartition]) {
         let what = TransactionPartitions(
             transactionalID: question.transactionalID, producer: question.producer, partitions: partitions)
-        inquire(what, question.speech == .adding) { [self] codes in
+        inquire(what, question.transactionVersion == .adding) { [self] codes in
             for (partition, code) in zip(partitions, codes) {
                 take(
                     Place(
                         partition: partition, producer: question.producer,
-                        transactionalID: question.transactionalID, speech: question.speech), code)
+                        transactionalID: question.transactionalID,
+                        transactionVersion: question.transactionVersion), code)
             }
         }
     }
@@ -97,18 +99,19 @@ final class TransactionVerifier {
         guard let found = pending.removeValue(forKey: place) else { return }
         let confirmation: TransactionConfirmation =
             code == .none
-            ? .confirmed(.verified(by: found.verification)) : .refused(Self.told(code, place.speech))
+            ? .confirmed(.verified(by: found.verification))
+            : .refused(Self.told(code, place.transactionVersion))
         for done in found.waiting { done(confirmation) }
     }
 
     /// The code for the producer, translated to one that its version handles correctly.
-    private static func told(_ code: ErrorCode, _ speech: TransactionVersion) -> ErrorCode {
+    private static func told(_ code: ErrorCode, _ transactionVersion: TransactionVersion) -> ErrorCode {
         switch code {
-        case .concurrentTransactions where speech == .adding: code
+        case .concurrentTransactions where transactionVersion == .adding: code
         case .concurrentTransactions, .coordinatorLoadInProgress, .coordinatorNotAvailable, .notCoordinator:
             .notEnoughReplicas
         case .producerFenced: .invalidProducerEpoch
-        case .transactionAbortable where speech == .addedBefore: .invalidTxnState
+        case .transactionAbortable where transactionVersion == .addedBefore: .invalidTxnState
         default: code
         }
     }

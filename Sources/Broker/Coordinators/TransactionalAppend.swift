@@ -29,7 +29,7 @@ struct TransactionalAppend {
     let producer: CoordinatorProducer
     /// Of the first record; none for offsets.
     let sequence: SequenceNumber
-    let speech: TransactionVersion
+    let transactionVersion: TransactionVersion
 }
 
 /// The coordinator's answer about such records.

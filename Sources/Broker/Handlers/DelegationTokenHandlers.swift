@@ -20,8 +20,8 @@ enum DelegationTokenHandlers {
             create(request, context)
         },
         ServedAPI(0...2, .everyone, .controller) { (request: RenewDelegationTokenRequest, context) in
-            let terms = terms(context)
-            move(request.hmac, .renew(milliseconds: request.renewPeriodMilliseconds, terms), context) {
+            let options = options(context)
+            move(request.hmac, .renew(milliseconds: request.renewPeriodMilliseconds, options), context) {
                 context.respond(
                     RenewDelegationTokenResponse(errorCode: $0, expiryTimestampMilliseconds: $1))
             }
@@ -43,7 +43,7 @@ enum DelegationTokenHandlers {
     /// Of the requests to create and to describe tokens (KIP-373).
     private static let versionWithRequester: Int16 = 3
 
-    private static func terms(_ context: RequestContext) -> DelegationTokenOptions {
+    private static func options(_ context: RequestContext) -> DelegationTokenOptions {
         let settings = context.core.settings
         return DelegationTokenOptions(
             maximumMilliseconds: settings[BrokerSettings.delegationTokenLifetime],
@@ -98,7 +98,7 @@ enum DelegationTokenHandlers {
         var command = CreateDelegationToken(
             owner: owner, requester: requester,
             renewers: request.renewers.map { Principal(type: $0.principalType, name: $0.principalName) },
-            milliseconds: request.maxLifetimeMilliseconds, terms: terms(context))
+            milliseconds: request.maxLifetimeMilliseconds, options: options(context))
         if owner == requester { command.formerOwner = context.caller.formerPrincipal }
         context.submit(command) { [answer] in
             var answer = answer

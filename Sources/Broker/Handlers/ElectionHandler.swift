@@ -25,8 +25,8 @@ enum ElectionHandler {
                 topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
             }
         }
-        let terms = ControllerCommandOptions<ElectLeaders>(timeoutMilliseconds: request.timeoutMilliseconds)
-        context.submit(ElectLeaders(type, partitions), terms) { answer in
+        let options = ControllerCommandOptions<ElectLeaders>(timeoutMilliseconds: request.timeoutMilliseconds)
+        context.submit(ElectLeaders(type, partitions), options) { answer in
             switch answer.result {
             case .success(let outcomes):
                 context.respond(

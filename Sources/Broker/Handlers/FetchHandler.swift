@@ -59,7 +59,7 @@ enum FetchHandler {
         {
             limit = min(limit, allowed)
         }
-        let terms = FetchOptions(
+        let options = FetchOptions(
             replica: replica, mayReadFollowers: replica == nil && context.version >= 11,
             consumer: replica == nil ? place(request, context) : nil,
             isolation: replica != nil
@@ -73,9 +73,9 @@ enum FetchHandler {
             context.broker.endIdleFetches(of: replica.nodeID)
         }
         let operation = context.broker.memory.fetchOperations.take() ?? FetchOperation(context.broker)
-        operation.begin(context, terms, session: session)
+        operation.begin(context, options, session: session)
         if session == nil {
-            let readable = terms.readable(request.topics.map(\.name), context)
+            let readable = options.readable(request.topics.map(\.name), context)
             forEachPart(of: request, context.broker.memory) { operation.add($0, readable: readable) }
         }
         operation.start()

@@ -34,7 +34,7 @@ enum QuorumMemberHandlers {
         let lane = context.core.lane
         context.broker.controller.perform { host in
             guard let host else {
-                lane.perform { context.connection.close(because: "the node stops") }
+                lane.perform { context.connection.close(because: "the node is shutting down") }
                 return
             }
             host.meetOthers()

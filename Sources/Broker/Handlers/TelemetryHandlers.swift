@@ -44,9 +44,9 @@ enum TelemetryHandlers {
             GetTelemetrySubscriptionsResponse(
                 clientInstanceID: id, subscriptionID: instance.subscriptionID,
                 acceptedCompressionTypes: compressionTypes,
-                pushIntervalMilliseconds: Int32(instance.terms.milliseconds),
+                pushIntervalMilliseconds: Int32(instance.options.milliseconds),
                 telemetryMaxBytes: Int32(clamping: context.core.settings[BrokerSettings.telemetryBytes]),
-                deltaTemporality: true, requestedMetrics: instance.terms.metrics))
+                deltaTemporality: true, requestedMetrics: instance.options.metrics))
     }
 
     private static func push(_ request: PushTelemetryRequest, _ context: RequestContext) -> ErrorCode {
@@ -60,7 +60,7 @@ enum TelemetryHandlers {
         if pushed.count > context.core.settings[BrokerSettings.telemetryBytes] { return .telemetryTooLarge }
         // A client without a subscription cannot write to the collector.
         guard let telemetry = context.broker.serviceIfRunning(TelemetryService.self),
-            !instance.terms.metrics.isEmpty, !pushed.isEmpty
+            !instance.options.metrics.isEmpty, !pushed.isEmpty
         else { return .none }
         var labels = identity(id, context)
         labels["principal"] = "\(context.caller.principal)"
@@ -88,8 +88,8 @@ enum TelemetryHandlers {
         if let known = state?.clientInstance, known.id == id, known.subscriptionVersion == version {
             return known
         }
-        let terms = telemetry?.terms(for: identity(id, context)) ?? ClientInstance.Options()
-        let instance = ClientInstance(id, terms, subscriptionVersion: version)
+        let options = telemetry?.options(for: identity(id, context)) ?? ClientInstance.Options()
+        let instance = ClientInstance(id, options, subscriptionVersion: version)
         state?.clientInstance = instance
         return instance
     }

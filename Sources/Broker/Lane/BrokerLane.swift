@@ -128,7 +128,7 @@ final class BrokerLane: @unchecked Sendable {
         pacer.endTurn()
         runWokenFetches()
         messenger.endTurn()
-        if index == 0 { controller.seat?.updateTimer() }
+        if index == 0 { controller.quorumMember?.updateTimer() }
     }
 
     /// Writes and syncs have ended.
@@ -186,8 +186,8 @@ final class BrokerLane: @unchecked Sendable {
         hasBegun = true
     }
 
-    func take(_ news: MetadataChange) {
-        switch news {
+    func take(_ change: MetadataChange) {
+        switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
         case .image(let image, let offset): follow(core.take(image, upTo: offset))
         case .quorum(let state): core.quorum = state

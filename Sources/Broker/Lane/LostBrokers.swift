@@ -15,7 +15,7 @@ final class LostBrokers {
     }
 
     private let lane: Lane
-    /// By node ID: until when responses wait for news of the broker.
+    /// By node ID: until when responses wait for a metadata update about the broker.
     private var deadlines: [Int32: UInt64] = [:]
     private var waits: [Wait] = []
     private var lastNumber = 0
@@ -47,7 +47,7 @@ final class LostBrokers {
         endWaits()
     }
 
-    /// Whether responses wait for news of the broker.
+    /// Whether responses wait for a metadata update about the broker.
     func contains(_ id: Int32) -> Bool { deadlines[id].map { $0 > lane.now } ?? false }
 
     /// Whether the broker has not answered since a connection was lost, however long ago that was.

@@ -20,7 +20,7 @@ struct CoordinationClient {
             request.operation == CoordinateOperation.readMetadataOffset.rawValue && !request.isForwarded
         broker.controller.perform { host in
             guard let host else {
-                lane.perform { completion(.refusal(.brokerNotAvailable, "the node stops")) }
+                lane.perform { completion(.refusal(.brokerNotAvailable, "the node is shutting down")) }
                 return
             }
             Self.decide(request, host) { response in

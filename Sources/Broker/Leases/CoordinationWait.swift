@@ -27,7 +27,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
     private var isAsking = false
     private var isOver = false
     /// Something has changed since the controller was asked.
-    private var hasNews = false
+    private var hasChanges = false
     private var timer: TimerID?
 
     /// As long as a reader of records may wait.
@@ -40,9 +40,9 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
         self.request = request
         self.context = context
         operation = CoordinateOperation(rawValue: request.operation)
-        let patience = min(max(request.maxWaitMilliseconds, 0), Self.longestMilliseconds)
+        let longestWait = min(max(request.maxWaitMilliseconds, 0), Self.longestMilliseconds)
         let lane = context.core.lane
-        deadline = lane.moment(afterMilliseconds: Int64(patience))
+        deadline = lane.moment(afterMilliseconds: Int64(longestWait))
         searchDeadline = max(deadline, lane.moment(afterMilliseconds: Self.searchMilliseconds))
     }
 
@@ -56,7 +56,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
 
     private func ask() {
         isAsking = true
-        hasNews = false
+        hasChanges = false
         CoordinationClient(broker: context.broker).submit(request) { [self] in take($0) }
     }
 
@@ -66,7 +66,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
         let isLeaderless = response.errorCode == .notController && !request.isForwarded
         let end = isLeaderless ? searchDeadline : deadline
         if lane.now >= end || !(isLeaderless || isWorthWaiting(response)) { return finish(response) }
-        if hasNews { return ask() }
+        if hasChanges { return ask() }
         let pause = isLeaderless ? Self.retryMilliseconds : silenceMilliseconds
         timer = lane.schedule(at: min(lane.moment(afterMilliseconds: pause), end), self)
     }
@@ -81,7 +81,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
 
     /// The node stops.
     func end() {
-        if !isOver { finish(.refusal(.brokerNotAvailable, "the node stops")) }
+        if !isOver { finish(.refusal(.brokerNotAvailable, "the node is shutting down")) }
     }
 
     /// For how long nothing is asked while nothing changes. A session that waits for a lease is to be heard
@@ -111,11 +111,11 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
     func note(_ delta: CoordinationDelta) {
         let name = request.name
         switch operation {
-        case .acquireLease: hasNews = hasNews || delta.leases.contains(name)
-        case .readKey: hasNews = hasNews || delta.keys.contains(name)
-        default: hasNews = hasNews || delta.keys.contains { $0.hasPrefix(name) }
+        case .acquireLease: hasChanges = hasChanges || delta.leases.contains(name)
+        case .readKey: hasChanges = hasChanges || delta.keys.contains(name)
+        default: hasChanges = hasChanges || delta.keys.contains { $0.hasPrefix(name) }
         }
-        guard hasNews, !isAsking, !isOver else { return }
+        guard hasChanges, !isAsking, !isOver else { return }
         if let timer { lane.cancel(timer) }
         timer = nil
         ask()

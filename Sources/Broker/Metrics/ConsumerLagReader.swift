@@ -24,7 +24,7 @@ final class ConsumerLagReader: LaneService, @unchecked Sendable {
     /// Partitions that a lane looks at before it serves other requests.
     private static let partitionsAtOnce = 200
     /// How long other brokers may take.
-    private static let patienceMilliseconds: Int64 = 1_000
+    private static let timeoutMilliseconds: Int64 = 1_000
     /// The first versions in which responses have tagged fields.
     private static let version: Int16 = 7
 
@@ -121,7 +121,7 @@ final class ConsumerLagReader: LaneService, @unchecked Sendable {
                     })
             })
         broker.core.peers.askWaiting(
-            request, version: Self.version, of: peer, milliseconds: Self.patienceMilliseconds
+            request, version: Self.version, of: peer, milliseconds: Self.timeoutMilliseconds
         ) { answer in
             for topic in (try? answer.get())?.body.topics ?? [] {
                 for found in topic.partitions where found.errorCode == .none {

@@ -126,7 +126,7 @@ extension BrokerConfiguration {
         var result = LinkConfiguration(clientID: Self.clientIDPrefix + "\(nodeID)")
         result.connectMilliseconds = 2_000
         result.requestMilliseconds = 5_000
-        // Others wait for votes and news: who comes back is to be found at once.
+        // Others wait for votes and metadata, so reconnect quickly to a node that returns.
         result.backoffMilliseconds = 10
         result.longestBackoffMilliseconds = 250
         return result

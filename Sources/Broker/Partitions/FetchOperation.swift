@@ -95,7 +95,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private func addActiveSessionParts() {
         guard let session = fetch.session, session.fetch === self else { return }
         let active = session.active
-        for part in active { part.hasNews = false }
+        for part in active { part.hasChanges = false }
         let added = active[items.count...]
         if added.isEmpty { return }
         let readable = fetch.options.readable(added.map(\.part.topic), context)

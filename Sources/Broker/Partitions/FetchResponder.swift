@@ -12,18 +12,19 @@ final class FetchResponder {
 
     /// - Parameter isCurrent: whether the session has had no later fetch than this one.
     func respond(
-        with items: [FetchItem], to context: RequestContext, _ terms: FetchOptions, _ session: FetchSession?,
+        with items: [FetchItem], to context: RequestContext, _ options: FetchOptions,
+        _ session: FetchSession?,
         isCurrent: Bool
     ) {
         let core = context.core
-        let isFollower = terms.replica != nil
+        let isFollower = options.replica != nil
         if isFollower {
             countThrottled(items, core)
         } else if context.broker.quotas.isActive {
             let pause = context.broker.quotas.pause(
                 context.caller, fetchedByteCount: items.reduce(0) { $0 + $1.answer.byteCount },
                 now: core.lane.now)
-            if pause > 0 { return respondWithNothing(to: context, terms, session, pausing: pause) }
+            if pause > 0 { return respondWithNothing(to: context, options, session, pausing: pause) }
         }
         // Taken out, because a response may cause further ones.
         var response = FetchedPartitions(sessionID: session?.id ?? 0)
@@ -34,7 +35,7 @@ final class FetchResponder {
             let error = item.answer.error
             if error != .none { noteError(of: item, context, isFollower: isFollower) }
             context.span?.noteTopic(item.topicPartition.topic)
-            if item.sessionPart?.takeNews(item) == false && terms.isIncremental { continue }
+            if item.sessionPart?.recordIfChanged(item) == false && options.isIncremental { continue }
             var told = item.told
             if let slice = item.slice {
                 told.token = regions.count
@@ -61,11 +62,11 @@ final class FetchResponder {
     /// The client is over its quota: it gets no records, and asks for them again when its pause is over. A
     /// session that has just begun ends, as the client has not heard of it; an older one stays as it was.
     private func respondWithNothing(
-        to context: RequestContext, _ terms: FetchOptions, _ session: FetchSession?,
+        to context: RequestContext, _ options: FetchOptions, _ session: FetchSession?,
         pausing milliseconds: Int64
     ) {
-        if let session, !terms.isIncremental { context.broker.fetchSessions.remove(session.id) }
-        let id = terms.isIncremental ? session?.id ?? 0 : 0
+        if let session, !options.isIncremental { context.broker.fetchSessions.remove(session.id) }
+        let id = options.isIncremental ? session?.id ?? 0 : 0
         context.respond(FetchResponse(sessionID: id), pausing: milliseconds)
     }
 

@@ -115,8 +115,8 @@ final class FetchSession {
     func begin(_ fetch: FetchOperation) { self.fetch = fetch }
 
     /// A partition may have more to read.
-    func noteNews(of part: FetchSessionPart) {
-        part.hasNews = true
+    func noteChange(of part: FetchSessionPart) {
+        part.hasChanges = true
         activate(part)
         fetch?.wake()
     }
@@ -129,7 +129,7 @@ final class FetchSession {
         var served: [FetchSessionPart] = []
         for item in items {
             guard let part = item.sessionPart else { continue }
-            if item.answer.isComplete && !part.hasNews {
+            if item.answer.isComplete && !part.hasChanges {
                 part.isActive = false
             } else if takeTurns && item.answer.byteCount > 0 {
                 part.isActive = false

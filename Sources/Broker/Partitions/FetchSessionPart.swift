@@ -14,14 +14,14 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
     /// Whether it is among the partitions that fetches read.
     var isActive = true
     /// The partition has changed since the last read began.
-    var hasNews = false
+    var hasChanges = false
     /// As the client was last told; -2 before it was told anything.
     private var highWatermark = Offset(-2)
     private var logStartOffset = Offset(-2)
     /// Nil once it has left the session.
     private var session: FetchSession?
     private let hasLeft = Atomic(false)
-    /// The way of the news; nil unless it waits at the partition.
+    /// The route of change notifications; nil unless it waits at the partition.
     private var route: (owner: Lane, home: Lane)?
 
     init(_ part: FetchPart, of session: FetchSession) {
@@ -42,8 +42,8 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
         highWatermark == answer.highWatermark && logStartOffset == answer.logStartOffset
     }
 
-    /// Whether the answer is news for the client; notes that it is told.
-    func takeNews(_ item: FetchItem) -> Bool {
+    /// Whether the answer is new to the client; if so, records it as sent.
+    func recordIfChanged(_ item: FetchItem) -> Bool {
         guard item.answer.byteCount > 0 || item.answer.isUrgent || !knows(item.answer) else { return false }
         // An error is told again as long as it lasts.
         let hasFailed = item.answer.error != .none
@@ -66,9 +66,9 @@ final class FetchSessionPart: FetchWaiter, @unchecked Sendable {
     func partitionAdvanced(part: Int) {
         guard let (owner, home) = route.take() else { return }
         if home === owner {
-            session?.noteNews(of: self)
+            session?.noteChange(of: self)
         } else {
-            _ = home.submit(from: owner, mayVisit: true) { [self] in session?.noteNews(of: self) }
+            _ = home.submit(from: owner, mayVisit: true) { [self] in session?.noteChange(of: self) }
         }
     }
 }

@@ -159,7 +159,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         _ records: BufferSlice, _ index: Int, _ leader: LeaderReplica, _ appendOptions: AppendOptions
     ) throws(ReplicaError) {
         let appended = try leader.append(
-            records, acks: produce.options.acks, terms: appendOptions, waiter: self, part: index)
+            records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
         parts[index].take(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
@@ -220,7 +220,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             partition: partition, transactionalID: produce.options.transactionalID,
             producer: CoordinatorProducer(id: header.producerID, epoch: header.producerEpoch),
             sequence: header.baseSequence,
-            speech: TransactionVersion(produceVersion: produce.options.version))
+            transactionVersion: TransactionVersion(produceVersion: produce.options.version))
         produce.waitingCount += 1
         verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }

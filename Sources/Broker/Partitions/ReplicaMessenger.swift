@@ -28,7 +28,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     /// What the settings say about fetches: looking them up costs more than the rest of a request.
     private struct FetchLimits {
         var waitMilliseconds: Int32 = 0
-        var patienceMilliseconds: Int64 = 0
+        var timeoutMilliseconds: Int64 = 0
         var minimumBytes: Int32 = 0
         var responseBytes: Int32 = 0
         /// Of one partition.
@@ -38,7 +38,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
 
         init(_ settings: SettingValues) {
             waitMilliseconds = Int32(clamping: settings[BrokerSettings.replicaFetchWaitMilliseconds])
-            patienceMilliseconds = Int64(settings[BrokerSettings.replicaSocketMilliseconds])
+            timeoutMilliseconds = Int64(settings[BrokerSettings.replicaSocketMilliseconds])
             minimumBytes = Int32(clamping: settings[BrokerSettings.replicaFetchMinimumBytes])
             responseBytes = Int32(clamping: settings[BrokerSettings.replicaFetchResponseBytes])
             partitionBytes = Int32(clamping: settings[BrokerSettings.replicaFetchMaximumBytes])
@@ -138,7 +138,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
         core.peers.ask(
             request(fetch, waitMilliseconds: wait), versions: Self.fetchVersions, of: peer.id,
             at: peer.address, fetch.kind == .poll ? .replicaFetches : .replicaProgress,
-            milliseconds: Int64(wait) + limits.patienceMilliseconds
+            milliseconds: Int64(wait) + limits.timeoutMilliseconds
         ) { [self] result in
             switch result {
             case .failure(let error):

@@ -91,10 +91,10 @@ final class RequestContext: @unchecked Sendable {
 
     /// Has this node's controller decide a command for the request, see `ControllerAccess.submit`.
     func submit<Command: ControllerCommand>(
-        _ command: Command, _ terms: ControllerCommandOptions<Command> = ControllerCommandOptions(),
+        _ command: Command, _ options: ControllerCommandOptions<Command> = ControllerCommandOptions(),
         completion: @escaping @Sendable (CommandAnswer<Command.Outcome>) -> Void
     ) {
-        broker.controller.submit(command, terms, for: caller, on: core.lane, completion: completion)
+        broker.controller.submit(command, options, for: caller, on: core.lane, completion: completion)
     }
 
     /// Answers, exactly once and on the connection's lane. A client that exceeds a quota is told so and

@@ -14,10 +14,10 @@ final class ClientInstance {
     }
 
     let id: UniqueID
-    let terms: Options
-    /// Of the lane's subscriptions, from which the terms were derived.
+    let options: Options
+    /// Of the lane's subscriptions, from which the options were derived.
     let subscriptionVersion: Int
-    /// Changes with the terms, and is the same on all brokers: a client may push to any of them.
+    /// Changes with the options, and is the same on all brokers: a client may push to any of them.
     let subscriptionID: Int32
     /// The last request that was not throttled, on the lane's clock.
     private var last: (time: UInt64, isPush: Bool)?
@@ -25,11 +25,11 @@ final class ClientInstance {
     private var mustAskAgain = false
     private var hasTerminated = false
 
-    init(_ id: UniqueID, _ terms: Options, subscriptionVersion: Int) {
+    init(_ id: UniqueID, _ options: Options, subscriptionVersion: Int) {
         self.id = id
-        self.terms = terms
+        self.options = options
         self.subscriptionVersion = subscriptionVersion
-        let text = Array("[\(terms.metrics.joined(separator: ", "))]\(terms.milliseconds)".utf8)
+        let text = Array("[\(options.metrics.joined(separator: ", "))]\(options.milliseconds)".utf8)
         let mixed = id.high ^ id.low
         let hash = UInt32(truncatingIfNeeded: mixed >> 32) ^ UInt32(truncatingIfNeeded: mixed)
         subscriptionID = Int32(bitPattern: CRC32C.checksum(text.span.bytes) ^ hash)
@@ -56,7 +56,7 @@ final class ClientInstance {
     }
 
     private func isDue(_ now: UInt64) -> Bool {
-        last.map { now >= $0.time.adding(milliseconds: terms.milliseconds) } ?? true
+        last.map { now >= $0.time.adding(milliseconds: options.milliseconds) } ?? true
     }
 }
 

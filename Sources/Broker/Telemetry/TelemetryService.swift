@@ -69,13 +69,13 @@ final class TelemetryService: LaneService {
     }
 
     /// The metrics of all subscriptions that match a client, at the shortest of their intervals.
-    func terms(for client: [String: String]) -> ClientInstance.Options {
-        var terms = ClientInstance.Options()
+    func options(for client: [String: String]) -> ClientInstance.Options {
+        var options = ClientInstance.Options()
         for index in subscriptions.indices where subscriptions[index].matches(client) {
-            terms.metrics += subscriptions[index].metrics
-            terms.milliseconds = min(terms.milliseconds, subscriptions[index].milliseconds)
+            options.metrics += subscriptions[index].metrics
+            options.milliseconds = min(options.milliseconds, subscriptions[index].milliseconds)
         }
-        terms.metrics = terms.metrics.contains("*") ? ["*"] : Set(terms.metrics).sorted()
-        return terms
+        options.metrics = options.metrics.contains("*") ? ["*"] : Set(options.metrics).sorted()
+        return options
     }
 }

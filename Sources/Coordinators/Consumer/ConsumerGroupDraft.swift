@@ -125,11 +125,11 @@ struct ConsumerGroupDraft {
 
     /// Looks up the subscribed topics in the cluster metadata, and records them if they have changed.
     /// - Returns: whether the set of topics, their IDs or their partition counts have changed.
-    mutating func updateTopics(_ surroundings: any GroupEnvironment) -> Bool {
+    mutating func updateTopics(_ environment: any GroupEnvironment) -> Bool {
         var names = NameSet(nameCounts.keys)
         for pattern in patternCounts.keys { names.formUnion(patterns[pattern] ?? []) }
         var next: NameDictionary<GroupTopic> = [:]
-        for name in names { next[name] = surroundings.topic(named: name) }
+        for name in names { next[name] = environment.topic(named: name) }
         if next == topics { return false }
         topics = next
         typealias Topic = ConsumerGroupPartitionMetadataValue.TopicMetadata

@@ -79,7 +79,7 @@ extension GroupMachine {
         _ id: String, _ instance: String?, _ group: ConsumerGroup
     ) throws(GroupRefusal) -> ConsumerMember {
         if let instance, let known = group.staticMembers[instance], known != id {
-            throw GroupRefusal(.fencedInstanceID, "\(instance) is another member's.")
+            throw GroupRefusal(.fencedInstanceID, "Instance id \(instance) belongs to another member.")
         }
         guard let member = group.members[id], member.isClassic,
             instance == nil || member.instanceID == instance

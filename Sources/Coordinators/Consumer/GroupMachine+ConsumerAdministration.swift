@@ -36,7 +36,7 @@ extension GroupMachine {
         ConsumerGroupDescribeResponse.Assignment(
             topicPartitions: partitions.sorted.compactMap { topic, numbers in
                 // Omit deleted topics, whose names are no longer known.
-                surroundings.topic(id: topic).map {
+                environment.topic(id: topic).map {
                     ConsumerGroupDescribeResponse.TopicPartitions(
                         topicID: topic, topicName: $0.name, partitions: numbers)
                 }

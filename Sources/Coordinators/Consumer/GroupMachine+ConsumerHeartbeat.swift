@@ -123,19 +123,20 @@ extension GroupMachine {
         let isWhole =
             request.rebalanceTimeoutMilliseconds != -1 && owned != nil
             && (request.subscribedTopicNames != nil || request.subscribedTopicRegex != nil)
-        let hasNews = !isKnown || next.assigned != member.assigned
-        let isTold = tells(MemberKey(group: request.groupID, member: id), hasNews) || isJoining || isWhole
+        let isAssignmentNew = !isKnown || next.assigned != member.assigned
+        let isTold =
+            tells(MemberKey(group: request.groupID, member: id), isAssignmentNew) || isJoining || isWhole
         return ConsumerGroupHeartbeatResponse(
             memberID: id, memberEpoch: next.epoch,
             heartbeatIntervalMilliseconds: Int32(clamping: heartbeatInterval(of: request.groupID)),
             assignment: isTold ? next.assigned.heartbeatAssignment : nil)
     }
 
-    /// Whether this heartbeat response must include the member's assignment. A changed assignment (`hasNews`)
-    /// is sent in two responses in a row, because the first may answer a request that the client has given up
-    /// on.
-    private func tells(_ key: MemberKey, _ hasNews: Bool) -> Bool {
-        if hasNews {
+    /// Whether this heartbeat response must include the member's assignment. A changed assignment
+    /// (`isAssignmentNew`) is sent in two responses in a row, because the first may answer a request that the
+    /// client has given up on.
+    private func tells(_ key: MemberKey, _ isAssignmentNew: Bool) -> Bool {
+        if isAssignmentNew {
             toldTwice.remove(key)
             return true
         }
@@ -243,7 +244,7 @@ extension GroupMachine {
         let isDue = isNewSubscription || draft.epoch == 0 || draft.epoch > draft.targetEpoch
         if isDue || group.hasStaleTopics {
             updatePatterns(&draft, now)
-            let hasChanged = draft.updateTopics(surroundings)
+            let hasChanged = draft.updateTopics(environment)
             if hasChanged || isNewSubscription || draft.epoch == 0 { draft.bump() }
             group.hasStaleTopics = false
             group.changedNames = []
@@ -264,7 +265,7 @@ extension GroupMachine {
     }
 
     func heartbeatInterval(of group: String) -> Int64 {
-        surroundings.ownSettings(of: group).heartbeat ?? settings.consumerHeartbeat
+        environment.ownSettings(of: group).heartbeat ?? settings.consumerHeartbeat
     }
 }
 

@@ -85,7 +85,7 @@ extension GroupMachine {
     // MARK: Time
 
     func session(of group: String) -> Int64 {
-        surroundings.ownSettings(of: group).session ?? settings.consumerSession
+        environment.ownSettings(of: group).session ?? settings.consumerSession
     }
 
     /// Restarts a member's session time-out.

@@ -25,15 +25,15 @@ extension GroupMachine {
                 .groupIDNotFound,
                 "Group \(classic.id) is not a consumer group, and stays as it is: \(reason).")
         }
-        guard settings.mayUpgrade else { throw refuse("group.consumer.migration.policy has it so") }
+        guard settings.mayUpgrade else { throw refuse("group.consumer.migration.policy forbids the upgrade") }
         guard classic.usesConsumerProtocol || classic.members.isEmpty else {
-            throw refuse("its members are no consumers")
+            throw refuse("its members are not consumers")
         }
         guard classic.members.count <= settings.consumerMaximumSize else {
             throw refuse("it has too many members")
         }
         guard let conversions = conversions(of: classic) else {
-            throw refuse("only its members understand what they have said or been given")
+            throw refuse("its members' subscriptions or assignments cannot be converted")
         }
         let records = records(of: classic, conversions)
         let group = ConsumerGroup(classic.id)
@@ -163,7 +163,7 @@ extension GroupMachine {
     func partitions(_ named: [(String, [Int32])]) -> PartitionSet {
         PartitionSet(
             named.compactMap { name, numbers in
-                surroundings.topic(named: name).map { ($0.id, numbers) }
+                environment.topic(named: name).map { ($0.id, numbers) }
             })
     }
 
@@ -171,7 +171,7 @@ extension GroupMachine {
     func assignmentBytes(_ assigned: PartitionSet, _ version: Int16) -> [UInt8] {
         let value = ConsumerProtocolAssignment(
             assignedPartitions: assigned.sorted.compactMap { topic, numbers in
-                surroundings.topic(id: topic).map { .init(topic: $0.name, partitions: numbers) }
+                environment.topic(id: topic).map { .init(topic: $0.name, partitions: numbers) }
             })
         let known = ConsumerProtocolAssignment.versions
         return (try? value.encodedVersioned(min(max(version, 0), known.upperBound))) ?? []

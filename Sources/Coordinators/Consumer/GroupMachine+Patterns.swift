@@ -18,7 +18,7 @@ extension GroupMachine {
             var compiled = try TopicPattern(pattern)
             let names = try allNames(&compiled)
             draft.setPattern(
-                pattern, names, version: surroundings.version, timestamp: now.wallClockMilliseconds)
+                pattern, names, version: environment.version, timestamp: now.wallClockMilliseconds)
         } catch {
             throw GroupRefusal(
                 .invalidRegularExpression,
@@ -28,7 +28,7 @@ extension GroupMachine {
 
     private func allNames(_ pattern: inout TopicPattern) throws(PatternError) -> NameSet {
         var result: NameSet = []
-        for name in surroundings.topicNames {
+        for name in environment.topicNames {
             if pattern.matches(name) { result.insert(name) }
             if pattern.cost > Self.costLimit { throw .tooCostly }
         }
@@ -50,7 +50,7 @@ extension GroupMachine {
             var names = known ?? []
             if known != nil, let changed = draft.group.changedNames {
                 for name in changed {
-                    let matches = surroundings.topic(named: name) != nil && compiled.matches(name)
+                    let matches = environment.topic(named: name) != nil && compiled.matches(name)
                     if matches { names.insert(name) } else { names.remove(name) }
                 }
             } else {
@@ -59,7 +59,7 @@ extension GroupMachine {
             }
             guard names != known else { continue }
             draft.setPattern(
-                pattern, names, version: surroundings.version, timestamp: now.wallClockMilliseconds)
+                pattern, names, version: environment.version, timestamp: now.wallClockMilliseconds)
         }
     }
 }

@@ -87,7 +87,7 @@ extension GroupMachine {
             return schedule(group, .completion, after: group.rebalanceTimeout, now)
         }
         group.beginGeneration(now)
-        surroundings.noteRebalance()
+        environment.noteRebalance()
         if group.state == .empty {
             effects.records.append(group.record)
             return

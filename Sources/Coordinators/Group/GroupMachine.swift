@@ -24,7 +24,7 @@ public final class GroupMachine: CoordinatorMachine {
     /// The consumer group members whose heartbeat responses can omit the assignment. Each new assignment is
     /// sent twice in case one response is lost, and these members have been sent theirs twice.
     var toldTwice: Set<MemberKey> = []
-    let surroundings: any GroupEnvironment
+    let environment: any GroupEnvironment
     var offsets = OffsetTable()
     private(set) var deadlines = DeadlineQueue<GroupTimer>()
     private var nextSerial: UInt64 = 0
@@ -32,10 +32,10 @@ public final class GroupMachine: CoordinatorMachine {
     var unswept: [String] = []
 
     /// Creates a coordinator without groups.
-    /// - Parameter surroundings: the source of topics and group settings; nil for a cluster without topics.
-    public init(_ settings: GroupSettings, surroundings: (any GroupEnvironment)? = nil) {
+    /// - Parameter environment: the source of topics and group settings; nil for a cluster without topics.
+    public init(_ settings: GroupSettings, environment: (any GroupEnvironment)? = nil) {
         self.settings = settings
-        self.surroundings = surroundings ?? EmptyGroupEnvironment()
+        self.environment = environment ?? EmptyGroupEnvironment()
     }
 
     /// How many groups there are.
@@ -82,7 +82,7 @@ public final class GroupMachine: CoordinatorMachine {
             case .classicGroup(let id, let value?): note(id, value, now)
             case .classicGroup(let id, nil): forget(id, now)
             case .consumer(let record):
-                if case .group(_, .some) = record { surroundings.noteRebalance() }
+                if case .group(_, .some) = record { environment.noteRebalance() }
                 apply(record, now)
             }
         }

@@ -39,7 +39,7 @@ extension GroupMachine {
 
     /// Whether an offset's topic no longer exists, or has been recreated with the same name.
     func isOfDeletedTopic(_ name: String, _ committed: CommittedOffset) -> Bool {
-        guard let topic = surroundings.topic(named: name) else { return true }
+        guard let topic = environment.topic(named: name) else { return true }
         return isOfAnother(topic, committed)
     }
 

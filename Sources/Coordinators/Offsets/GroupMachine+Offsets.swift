@@ -101,7 +101,7 @@ extension GroupMachine {
 
     // MARK: Validation of commits
 
-    private func topicID(_ name: String) -> TopicID { surroundings.topic(named: name)?.id ?? .none }
+    private func topicID(_ name: String) -> TopicID { environment.topic(named: name)?.id ?? .none }
 
     /// Adds the record for one committed offset to `effects`. Returns an error code instead if the offset's
     /// metadata is too large.
@@ -153,7 +153,7 @@ extension GroupMachine {
         func answer(_ topic: String, _ partition: Int32, _ found: CommittedOffset?) -> Partitions {
             // Ignore offsets of an earlier topic with the same name: a recreated topic starts without any.
             let committed = found.flatMap { found in
-                surroundings.topic(named: topic).map { isOfAnother($0, found) } == true ? nil : found
+                environment.topic(named: topic).map { isOfAnother($0, found) } == true ? nil : found
             }
             if requireStable,
                 offsets.hasPending(OffsetKey(group: id, topic: topic, partition: partition))

@@ -29,10 +29,10 @@ public final class TransactionMachine: CoordinatorMachine {
     private var overdue: [String] = []
     private var silent: [String] = []
     /// The requests that wait for a transaction's markers, by transactional ID, in order of arrival.
-    var patient: NameDictionary<[PatientRequest]> = [:]
+    var parkedRequests: NameDictionary<[ParkableRequest]> = [:]
     /// Requests that waited for a transaction's markers and can now be handled. They are stored in reverse
     /// order, so the last element runs next.
-    private var resumed: [PatientRequest] = []
+    private var resumed: [ParkableRequest] = []
 
     public init(_ settings: TransactionSettings) { self.settings = settings }
 
@@ -70,7 +70,7 @@ public final class TransactionMachine: CoordinatorMachine {
         } else {
             open.remove(transaction.id)
         }
-        if !transaction.state.isPrepared, let waiting = patient.removeValue(forKey: transaction.id) {
+        if !transaction.state.isPrepared, let waiting = parkedRequests.removeValue(forKey: transaction.id) {
             resumed.insert(contentsOf: waiting.reversed(), at: 0)
         }
     }
@@ -95,11 +95,11 @@ public final class TransactionMachine: CoordinatorMachine {
         _ request: TransactionRequest, _ token: ReplyToken, random: UniqueID, _ now: CoordinatorMoment,
         _ effects: inout Effects
     ) {
-        let deadline = now.deadline(after: settings.markerPatience)
-        serve(PatientRequest(request: request, token: token, deadline: deadline), now, &effects)
+        let deadline = now.deadline(after: settings.markerWaitMilliseconds)
+        serve(ParkableRequest(request: request, token: token, deadline: deadline), now, &effects)
     }
 
-    private func serve(_ one: PatientRequest, _ now: CoordinatorMoment, _ effects: inout Effects) {
+    private func serve(_ one: ParkableRequest, _ now: CoordinatorMoment, _ effects: inout Effects) {
         let response = decide(one.request, now, &effects)
         if response.isConcurrent && park(one, now) { return }
         effects.answer(one.token, response)
@@ -179,7 +179,7 @@ public final class TransactionMachine: CoordinatorMachine {
         case timeouts
         case expiration
         case completion(String)
-        case impatience(String)
+        case markerWaitTimeout(String)
     }
 
     func schedule(_ timer: TransactionTimer, at deadline: Int64) { deadlines.add(timer, at: deadline) }
@@ -222,7 +222,7 @@ public final class TransactionMachine: CoordinatorMachine {
         guard let due = deadlines.takeDue(now.monotonicMilliseconds) else { return false }
         switch due.element {
         case .completion(let id): completeIfMarked(id, now, &effects)
-        case .impatience(let id): refuseImpatient(id, now, &effects)
+        case .markerWaitTimeout(let id): refuseExpiredRequests(id, now, &effects)
         case .timeouts:
             overdue = open.filter { entries[$0].map { isOverdue($0.transaction, now) } ?? false }.sorted(
                 by: >)

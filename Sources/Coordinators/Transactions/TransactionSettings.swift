@@ -12,7 +12,7 @@ public struct TransactionSettings: Hashable, Sendable {
     public var expirationCheck: Int64 = 3_600_000
     /// How long a request may wait for the previous transaction's markers
     /// (`add.partitions.to.txn.retry.backoff.max.ms`).
-    public var markerPatience: Int64 = 100
+    public var markerWaitMilliseconds: Int64 = 100
     /// The maximum length of a transactional ID in UTF-8 bytes. The IDs that stream processing frameworks
     /// generate have up to a few hundred bytes.
     public var maximumIDByteCount = 1_024

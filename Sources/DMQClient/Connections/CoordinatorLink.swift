@@ -224,9 +224,9 @@ private final class CoordinatorCall<Request: RequestMessage> {
         let pause = core.pause(&backoff)
         let since = failingSince ?? core.lane.now
         failingSince = since
-        let patience = UInt64.nanoseconds(milliseconds: core.configuration.apiMilliseconds)
+        let timeoutNanoseconds = UInt64.nanoseconds(milliseconds: core.configuration.apiMilliseconds)
         let next = core.lane.moment(afterMilliseconds: pause)
-        if next >= deadline || next - since >= patience { return completion(.failure(error)) }
+        if next >= deadline || next - since >= timeoutNanoseconds { return completion(.failure(error)) }
         core.lane.schedule(afterMilliseconds: pause) { [self] in attempt() }
     }
 }

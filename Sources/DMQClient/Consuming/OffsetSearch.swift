@@ -123,8 +123,10 @@ final class OffsetSearch {
     /// Whether waiting longer for an unavailable partition would only delay the others: the cluster can be
     /// reached, and no other replica can become the leader.
     private func isGivenUp(_ partition: TopicPartition) -> Bool {
-        let patience = UInt64.nanoseconds(milliseconds: core.configuration.unavailableMilliseconds)
-        guard leavesUnavailable, core.lane.now - start >= patience, core.metadata.refreshedAt > start else {
+        let timeoutNanoseconds = UInt64.nanoseconds(milliseconds: core.configuration.unavailableMilliseconds)
+        guard leavesUnavailable, core.lane.now - start >= timeoutNanoseconds,
+            core.metadata.refreshedAt > start
+        else {
             return false
         }
         return core.metadata.leader(of: partition)?.hasSuccessor != true

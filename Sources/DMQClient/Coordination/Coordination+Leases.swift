@@ -27,15 +27,15 @@ extension Coordination {
     public func acquireLease(
         _ name: String, for session: CoordinationSession, waitMilliseconds: Int64 = 0
     ) async throws(ClientError) -> CoordinationLease? {
-        let (start, patience) = (nowMilliseconds, max(waitMilliseconds, 0))
-        var left = patience
+        let (start, longestWait) = (nowMilliseconds, max(waitMilliseconds, 0))
+        var left = longestWait
         repeat {
             if Task.isCancelled { throw .cancelled }
             let wait = Int32(min(left, Self.leaseWaitMilliseconds))
             let request = CoordinateRequest(sessionID: session.id, name: name, maxWaitMilliseconds: wait)
             let lease = try first(of: try await askIgnoringCancellation(.acquireLease, request).leases)
             if lease.sessionID == session.id { return CoordinationLease(lease) }
-            left = patience - (nowMilliseconds - start)
+            left = longestWait - (nowMilliseconds - start)
         } while left > 0
         return nil
     }

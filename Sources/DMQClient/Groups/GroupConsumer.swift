@@ -96,8 +96,8 @@ public final class GroupConsumer: @unchecked Sendable {
 
     private func fetch() async throws(ClientError) -> FetchedRecords? {
         // A reader that waits for records is not slow: it has to be back before it would count as that.
-        let patience = Int64(max(configuration.pollMilliseconds / 2, 1))
-        let pause = min(configuration.commitMilliseconds ?? .max, Self.waitMilliseconds, patience)
+        let halfPollInterval = Int64(max(configuration.pollMilliseconds / 2, 1))
+        let pause = min(configuration.commitMilliseconds ?? .max, Self.waitMilliseconds, halfPollInterval)
         return try await consumer.fetch(milliseconds: pause)
     }
 

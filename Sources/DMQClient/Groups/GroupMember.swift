@@ -158,10 +158,10 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
         _ read: @escaping @Sendable (Request.Response) -> Outcome<Value>
     ) async throws(ClientError) -> Outcome<Value> {
         let (coordinator, subject) = (coordinator, "group \(configuration.groupID)")
-        let patience = Int64(configuration.pollMilliseconds)
+        let rebalanceTimeout = Int64(configuration.pollMilliseconds)
         let limits = CallLimits(
-            milliseconds: patience + client.configuration.apiMilliseconds,
-            requestMilliseconds: patience + client.configuration.requestMilliseconds)
+            milliseconds: rebalanceTimeout + client.configuration.apiMilliseconds,
+            requestMilliseconds: rebalanceTimeout + client.configuration.requestMilliseconds)
         return try await client.perform { _, completion in
             coordinator.call(request, limits: limits, code: code) { result in
                 completion(
@@ -288,7 +288,7 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
         _ = client.core.lane.submit { heartbeat?.stop() }
     }
 
-    /// Takes the news of a heartbeat or of a commit.
+    /// Records a membership change that a heartbeat or a commit reported.
     private func take(_ change: MembershipChange) {
         let isNew = state.withLock { $0.change.take(change) }
         if case .lost(let loss) = change {

@@ -36,7 +36,7 @@ public final class CleanerThreads: Sendable {
                     // just one compaction step, so that several logs can share the threads.
                     _ = try workers.submit { cleaner.runNext() }
                 } catch {
-                    logger.log(.error, "no thread for compaction", [LogField("reason", error)])
+                    logger.log(.error, "compaction thread cannot be started", [LogField("reason", error)])
                 }
             }, hasOutcome: hasOutcome)
         self.workers = workers

@@ -30,9 +30,9 @@ extension CleaningError: CustomStringConvertible {
         case .cancelled: "the log was truncated, closed or deleted meanwhile"
         case .log(let error): "\(error)"
         case .compression(let path, let position, let reason):
-            "the batch at byte \(position) of \(path) cannot be written anew: \(reason)"
+            "the batch at byte \(position) of \(path) cannot be rewritten: \(reason)"
         case .outputTooLarge(let path, let byteCount):
-            "\(path) would have \(byteCount) bytes, more than an index can name; lower segment.bytes"
+            "\(path) would have \(byteCount) bytes, more than an index can address; lower segment.bytes"
         }
     }
 }

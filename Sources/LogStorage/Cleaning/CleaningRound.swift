@@ -221,7 +221,7 @@ public final class CleaningRound {
                     reason:
                         "the abort marker at offset \(offset) of producer \(producerID) is in no "
                         + "transaction index; stop the broker and remove the log's indexes, "
-                        + "then they are made anew"
+                        + "then they are rebuilt"
                 ))
         }
     }

@@ -126,10 +126,10 @@ public final class LogCleaner: Sendable {
         guard let round = planDirtiest(of: logs) else {
             let isHeld = logs.contains(where: isHeldByCheckpoint)
             state.withLock { state in
-                let isNews = isHeld && state.heldLanes.insert(lane).inserted
+                let isNewlyHeld = isHeld && state.heldLanes.insert(lane).inserted
                 if !isHeld { state.heldLanes.remove(lane) }
                 let backoff = max(0, state.configuration.backoffMilliseconds)
-                let pause = isNews ? min(backoff, Self.checkpointMilliseconds) : backoff
+                let pause = isNewlyHeld ? min(backoff, Self.checkpointMilliseconds) : backoff
                 state.nextLook[lane] = now.adding(milliseconds: pause)
             }
             return isHeld
@@ -186,7 +186,7 @@ public final class LogCleaner: Sendable {
         case .directoryOffline, .closed: return
         default:
             logger.log(
-                .warn, "log passed over by compaction",
+                .warn, "log skipped by compaction",
                 [LogField("partition", log.partition), LogField("reason", error)])
         }
     }

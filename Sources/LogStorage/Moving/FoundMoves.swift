@@ -27,7 +27,7 @@ extension LogStore {
                     FoundLog(partition: other.opening.partition, path: other.opening.path, opened: $0)
                 }
                 do {
-                    if let found { try setAside(found, "another log of it goes further", newID()) }
+                    if let found { try setAside(found, "another copy has a higher log end offset", newID()) }
                 } catch {
                     _ = other.directory.writeFailed(error)
                 }
@@ -56,7 +56,7 @@ extension LogStore {
                 let path = LogLayout.path(directory.path, entry.name)
                 guard let home = known[name.partition] else {
                     logger.log(
-                        .warn, "copy of a log left alone: there is no log that it is a copy of",
+                        .warn, "future log ignored: its partition has no current log",
                         [LogField("path", path)])
                     continue
                 }

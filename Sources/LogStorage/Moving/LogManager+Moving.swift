@@ -80,11 +80,11 @@ extension LogManager {
     }
 
     private func copyMetadata(of source: PartitionLog, to future: PartitionLog) throws {
-        if let birth = source.birth {
+        if let pendingCreation = source.pendingCreation {
             // The source has never held a record. As there, the copy's topic ID is synced with the first
             // append.
-            future.birth?.topicID = birth.topicID
-            if let topicID = birth.topicID { try future.place.note(topicID) }
+            future.pendingCreation?.topicID = pendingCreation.topicID
+            if let topicID = pendingCreation.topicID { try future.place.note(topicID) }
             return
         }
         let found = try PartitionMetadata.read(

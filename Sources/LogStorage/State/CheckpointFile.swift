@@ -62,7 +62,7 @@ struct CheckpointReader {
         var end = position
         while end < bytes.count && bytes[end] != UInt8(ascii: "\n") { end += 1 }
         // Require the line feed, or a truncated number would be accepted as a complete one.
-        guard end < bytes.count else { throw malformed("the line is not ended, so the file was cut off") }
+        guard end < bytes.count else { throw malformed("the line has no end, so the file is truncated") }
         lineEnd = end
     }
 

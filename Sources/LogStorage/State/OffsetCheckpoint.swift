@@ -61,7 +61,7 @@ public struct OffsetCheckpoint: Hashable, Sendable {
         var entries: [Entry] = []
         var seen: Set<TopicPartition> = []
         var reader = CheckpointReader(
-            bytes, path: path, remedy: "restore the file or remove it, then its offsets are worked out anew")
+            bytes, path: path, remedy: "restore the file or remove it, then its offsets are recomputed")
         try reader.readEntries { (reader) throws(StateFileError) in
             let topic = try reader.topic()
             let number = try reader.integer("partition", atMost: Int64(Int32.max))

@@ -80,7 +80,7 @@ struct ProducerTable: Sendable {
         // producer.
         evictionCount = max(maximumCount, entries.count + margin)
         logger.log(
-            .warn, "producers forgotten before their expiration",
+            .warn, "producer state evicted before its expiration",
             [
                 LogField("forgotten", evicted.count), LogField("held", entries.count),
                 LogField("maximum", maximumCount),

@@ -34,7 +34,7 @@ public struct AllocateProducerIDs: ControllerCommand {
         let first = image.nextProducerID
         let (next, overflows) = first.rawValue.addingReportingOverflow(Int64(Self.blockCount))
         guard !overflows else {
-            throw CommandRefusal(.unknownServerError, "all producer IDs have been given away")
+            throw CommandRefusal(.unknownServerError, "all producer IDs have been allocated")
         }
         let record = ProducerIDsRecord(
             brokerID: brokerID, brokerEpoch: brokerEpoch, nextProducerID: ProducerID(next))

@@ -85,7 +85,8 @@ private enum QuotaEntityKind {
 
     init(_ entity: ClientQuotaEntity) throws(CommandRefusal) {
         guard !entity.parts.isEmpty else {
-            throw CommandRefusal(.invalidRequest, "a quota is for nobody; name a user, a client-id or an ip")
+            throw CommandRefusal(
+                .invalidRequest, "the quota entity is empty; name a user, a client-id or an ip")
         }
         var types: Set<String> = []
         for part in entity.parts {
@@ -100,7 +101,7 @@ private enum QuotaEntityKind {
             self = .address
             if let name = entity.part(ClientQuotaEntity.address)?.name, !Self.isAddress(name) {
                 throw CommandRefusal(
-                    .invalidRequest, "\(TopicName.quoted(name)) is no IP address for a quota")
+                    .invalidRequest, "\(TopicName.quoted(name)) is not a valid IP address")
             }
         } else if types.isSubset(of: [ClientQuotaEntity.user, ClientQuotaEntity.clientID]) {
             self = .userOrClient
@@ -127,7 +128,7 @@ private enum QuotaEntityKind {
         guard let isWhole = keys[key] else {
             throw CommandRefusal(
                 .invalidRequest,
-                "\(TopicName.quoted(key)) is no quota of such an entity; there are "
+                "\(TopicName.quoted(key)) is not a quota of this entity type; use "
                     + keys.keys.sorted().joined(separator: ", "))
         }
         guard let value else { return }

@@ -91,7 +91,7 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
             guard rules.isList(resource.type, change.name) else {
                 throw CommandRefusal(
                     .invalidConfig,
-                    "\(change.name) is no list that something could be added to or taken from; set it")
+                    "\(change.name) is not a list, so append and subtract do not apply; set it")
             }
             let text = settings[change.name] ?? rules.defaultValue(resource.type, change.name) ?? ""
             settings[change.name] = combine(text, change.operation, value)
@@ -210,7 +210,7 @@ private enum ConfigurationPlan {
             if resource.name.isEmpty { return }
             guard let id = Int32(resource.name) else {
                 throw CommandRefusal(
-                    .invalidRequest, "\(TopicName.quoted(resource.name)) is no node ID of a broker")
+                    .invalidRequest, "\(TopicName.quoted(resource.name)) is not a valid broker ID")
             }
             if image.brokers[id] == nil {
                 throw CommandRefusal(.brokerIDNotRegistered, "broker \(id) is not registered")

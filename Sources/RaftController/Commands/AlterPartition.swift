@@ -179,7 +179,7 @@ public struct AlterPartition: ControllerCommand {
         else {
             throw CommandRefusal(
                 .invalidRequest,
-                "the replicas in sync must be some of \(partition.replicas), the leader among them")
+                "the in-sync replicas must be a subset of \(partition.replicas), the leader among them")
         }
         if change.leaderRecoveryState == .recovering {
             guard partition.leaderRecoveryState == .recovering else {
@@ -198,7 +198,7 @@ public struct AlterPartition: ControllerCommand {
             guard isActive, epoch ?? known == known else {
                 throw CommandRefusal(
                     .ineligibleReplica,
-                    "broker \(id) is fenced, stopping or was started anew, or its directory is offline")
+                    "broker \(id) is fenced, stopping or was restarted, or its directory is offline")
             }
         }
     }
@@ -215,7 +215,7 @@ public struct AlterPartition: ControllerCommand {
         if change.leaderEpoch < partition.leaderEpoch {
             throw CommandRefusal(
                 .fencedLeaderEpoch,
-                "leader epoch \(change.leaderEpoch) is over, \(partition.leaderEpoch) has begun")
+                "leader epoch \(change.leaderEpoch) is stale, it is now \(partition.leaderEpoch)")
         }
         guard partition.leader == brokerID else {
             throw CommandRefusal(
@@ -224,7 +224,7 @@ public struct AlterPartition: ControllerCommand {
         if change.partitionEpoch < partition.partitionEpoch {
             throw CommandRefusal(
                 .invalidUpdateVersion,
-                "partition epoch \(change.partitionEpoch) is over, \(partition.partitionEpoch) has begun")
+                "partition epoch \(change.partitionEpoch) is stale, it is now \(partition.partitionEpoch)")
         }
     }
 }

@@ -86,14 +86,14 @@ public struct AlterPartitionReassignments: ControllerCommand {
     ) throws(CommandRefusal) -> [Int32] {
         guard Reassignment(of: partition).isUnderWay else {
             throw CommandRefusal(
-                .noReassignmentInProgress, "the replicas of \(place) are not being changed")
+                .noReassignmentInProgress, "no reassignment of \(place) is in progress")
         }
         let replicas = Reassignment.replicasBefore(partition)
         let complete = partition.inSyncReplicas + partition.eligibleLeaders
         guard complete.contains(where: replicas.contains) || rules.allowsUncleanLeaders else {
             throw CommandRefusal(
                 .invalidReplicaAssignment,
-                "only new replicas, \(complete), have all records: going back would lose some")
+                "only new replicas, \(complete), have all records: cancelling would lose some")
         }
         return replicas
     }

@@ -41,7 +41,7 @@ public struct AssignReplicas: ControllerCommand {
         guard image.metadataVersion.hasDirectories else {
             throw CommandRefusal(
                 .unsupportedVersion,
-                "metadata.version \(image.metadataVersion) does not say where replicas lie; "
+                "metadata.version \(image.metadataVersion) has no directory assignments; "
                     + "raise it to \(MetadataVersion.standard)")
         }
         try context.checkCount(assignments.count)

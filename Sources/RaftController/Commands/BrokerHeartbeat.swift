@@ -52,11 +52,11 @@ public struct BrokerHeartbeat: ControllerCommand {
         if directories.areAllGone(broker) {
             return try FenceBroker(brokerID: brokerID).decide(image, &context)
         }
-        let news = directories.records(of: broker, image, context)
-        if !news.isEmpty {
+        let directoryRecords = directories.records(of: broker, image, context)
+        if !directoryRecords.isEmpty {
             // Write only the directory changes now. If the broker also asked to be fenced, unfenced or shut
             // down, it asks again in its next heartbeat.
-            return context.decision(Outcome(isFenced: broker.isFenced, mayShutDown: false), news)
+            return context.decision(Outcome(isFenced: broker.isFenced, mayShutDown: false), directoryRecords)
         }
         if wantsShutDown { return shutDown(broker, image, context) }
         if wantsFence, !broker.isFenced {

@@ -38,7 +38,7 @@ public struct CreateAccessControlEntries: ControllerCommand {
     ) throws(CommandRefusal) -> AccessControlEntry {
         func refusal(_ reason: String) -> CommandRefusal { CommandRefusal(.invalidRequest, reason) }
         guard let type = ResourceType(rawValue: asked.resourceType) else {
-            throw refusal("an entry is for one type of resources; \(asked.resourceType) is none")
+            throw refusal("an entry needs a specific resource type, not \(asked.resourceType)")
         }
         guard AccessControlEntry.Pattern.Kind(rawValue: asked.patternType) != nil else {
             throw refusal("the pattern of an entry is literal or prefixed; \(asked.patternType) is neither")
@@ -49,12 +49,12 @@ public struct CreateAccessControlEntries: ControllerCommand {
         }
         guard Principal(asked.principal) != nil else {
             throw refusal(
-                "\(TopicName.quoted(asked.principal)) is no principal; write it as in User:alice")
+                "\(TopicName.quoted(asked.principal)) is not a principal; write it as in User:alice")
         }
         let host = HostPattern(asked.host)
         if host.isNetwork {
             guard host.isValid else {
-                throw refusal("\(TopicName.quoted(asked.host)) is no network; write it as in 10.0.0.0/8")
+                throw refusal("\(TopicName.quoted(asked.host)) is not a network; write it as in 10.0.0.0/8")
             }
             guard version.hasNetworks else {
                 throw CommandRefusal(

@@ -87,7 +87,7 @@ public struct CreatePartitions: MutatingCommand {
             throw CommandRefusal(
                 .invalidPartitions,
                 "topic \(topic.name) cannot get \(growth.partitionCount) partitions, it has \(relation) "
-                    + "already; partitions cannot be taken away")
+                    + "already; partitions cannot be removed")
         }
         let added = growth.partitionCount - present
         try context.checkCount(recordCount + Int(added))

@@ -159,7 +159,7 @@ public struct CreateTopics: MutatingCommand {
             throw CommandRefusal(.topicAlreadyExists, "topic \(name) exists already")
         }
         if name == MetadataLog.topic {
-            throw CommandRefusal(.invalidTopicException, "\(name) is the cluster's own")
+            throw CommandRefusal(.invalidTopicException, "\(name) is reserved for internal use")
         }
         if let other = draft.lookalike(of: name) {
             throw CommandRefusal(
@@ -218,7 +218,7 @@ public struct CreateTopics: MutatingCommand {
         try NewPartition.checkFactor(factor, placer, image, context.policy)
         guard placer.activeCount > 0 else {
             throw CommandRefusal(
-                .invalidReplicationFactor, "all brokers are fenced; wait until one of them is there")
+                .invalidReplicationFactor, "all brokers are fenced; wait until one of them is unfenced")
         }
         placer.beginTopic()
         return (0..<count).map { _ in placer.place(Int(factor)) }

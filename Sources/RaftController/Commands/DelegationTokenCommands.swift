@@ -52,19 +52,19 @@ public struct CreateDelegationToken: ControllerCommand {
     /// Users besides the owner that may renew and expire the token.
     public var renewers: [Principal]
     /// The requested maximum lifetime of the token. If it is 0 or less, or exceeds the configured maximum
-    /// `terms.maximumMilliseconds`, that maximum is used.
+    /// `options.maximumMilliseconds`, that maximum is used.
     public var milliseconds: Int64
-    public var terms: DelegationTokenOptions
+    public var options: DelegationTokenOptions
 
     public init(
         owner: Principal, requester: Principal, renewers: [Principal], milliseconds: Int64,
-        terms: DelegationTokenOptions
+        options: DelegationTokenOptions
     ) {
         self.owner = owner
         self.requester = requester
         self.renewers = renewers
         self.milliseconds = milliseconds
-        self.terms = terms
+        self.options = options
     }
 
     /// The maximum number of tokens in a cluster, because every node keeps all of them in memory.
@@ -80,7 +80,7 @@ public struct CreateDelegationToken: ControllerCommand {
                 .policyViolation, "there are \(Self.maximumCount) delegation tokens; expire some first")
         }
         let now = context.now.rawValue
-        let limit = terms.maximumMilliseconds
+        let limit = options.maximumMilliseconds
         let end = now.addingSaturated(milliseconds > 0 ? min(milliseconds, limit) : limit)
         var id = "\(context.newID())"
         // An ID with a leading dash would look like an option on a command line.
@@ -88,7 +88,7 @@ public struct CreateDelegationToken: ControllerCommand {
         var token = DelegationTokenRecord(
             owner: owner.description, requester: requester.description,
             renewers: renewers.map(\.description), issueTimestamp: now, maxTimestamp: end,
-            expirationTimestamp: min(end, now.addingSaturated(terms.renewalMilliseconds)), tokenID: id)
+            expirationTimestamp: min(end, now.addingSaturated(options.renewalMilliseconds)), tokenID: id)
         token.unknownTaggedFields = OtherPrincipalField.make(formerOwner)
         return Decision(token, records: [.delegationToken(token)])
     }
@@ -138,8 +138,8 @@ public struct MoveDelegationTokenEnd: ControllerCommand {
         }
         let end: Int64
         switch change {
-        case .renew(let milliseconds, let terms):
-            let limit = terms.renewalMilliseconds
+        case .renew(let milliseconds, let options):
+            let limit = options.renewalMilliseconds
             end = now.addingSaturated(milliseconds > 0 ? min(milliseconds, limit) : limit)
         case .expire(let milliseconds):
             if isRemoval {

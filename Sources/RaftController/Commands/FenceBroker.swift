@@ -40,7 +40,7 @@ public struct UnregisterBroker: ControllerCommand {
         guard broker.isFenced else {
             throw CommandRefusal(
                 .invalidRequest,
-                "broker \(brokerID) is active and would register again; stop it first, for good")
+                "broker \(brokerID) is active and would register again; stop it first, permanently")
         }
         let id = brokerID
         let changes = PartitionChanges.find(image, context.policy) { partition in

@@ -53,7 +53,7 @@ public struct UpdateFeatures: ControllerCommand {
                 throw CommandRefusal(
                     .invalidRequest, "feature \(TopicName.quoted(change.feature)) is named more than once")
             }
-            guard try isNews(change, image, version, context) else { continue }
+            guard try changesLevel(change, image, version, context) else { continue }
             if change.feature == ClusterFeature.kraftVersion.rawValue {
                 raisesKRaftVersion = true
             } else {
@@ -71,7 +71,7 @@ public struct UpdateFeatures: ControllerCommand {
     /// Validates the change of one feature.
     /// - Parameter version: the metadata version after all changes.
     /// - Returns: false if the feature already has the requested level.
-    private func isNews(
+    private func changesLevel(
         _ change: Change, _ image: MetadataImage, _ version: MetadataVersion, _ context: DecisionContext
     ) throws(CommandRefusal) -> Bool {
         func refusal(_ reason: String) -> CommandRefusal {

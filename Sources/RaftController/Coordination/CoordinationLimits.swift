@@ -49,6 +49,6 @@ extension CoordinationImage {
         if let session = sessions[id] { return session }
         throw CommandRefusal(
             .unknownMemberID,
-            "there is no session \(id): it has ended, and with it all that it had; begin another")
+            "there is no session \(id): it has ended with its leases and keys; begin another")
     }
 }

@@ -36,7 +36,7 @@ extension Controller {
             return completion(
                 CommandRefusal(
                     .throttlingQuotaExceeded,
-                    "\(confirmation.waiting.count) questions wait for the quorum; try again later"))
+                    "\(confirmation.waiting.count) reads wait for the quorum; try again later"))
         }
         confirmation.waiting.append(completion)
         if !confirmation.isUnderWay { askQuorum() }

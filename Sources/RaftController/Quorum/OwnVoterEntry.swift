@@ -49,7 +49,7 @@ extension Controller {
         // node's new address to request its vote.
         let others = leaderID.map { [$0] } ?? quorum.voters.voters.map(\.key.id)
         logger.log(
-            leaderID == nil ? .debug : .info, "tells the metadata quorum where it listens",
+            leaderID == nil ? .debug : .info, "sending this voter's endpoints to the metadata quorum",
             [LogField("endpoints", entry.endpoints.map { "\($0.host):\($0.port)" }.joined(separator: ","))])
         let request = UpdateRaftVoterRequest(voter, clusterID: configuration.clusterID, epoch: epoch)
         for id in others where id != configuration.nodeID {

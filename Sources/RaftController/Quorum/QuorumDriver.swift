@@ -164,7 +164,7 @@ final class QuorumDriver: PartitionLogObserver {
             do { try log.log.syncNow() } catch { throw .log(error) }
             try takePart(try log.load())
         } catch {
-            logger.log(.warn, "the metadata log cannot go on yet", [LogField("reason", error)])
+            logger.log(.warn, "metadata log cannot be reloaded yet", [LogField("reason", error)])
             return false
         }
         return node != nil
@@ -172,7 +172,7 @@ final class QuorumDriver: PartitionLogObserver {
 
     func stop() {
         end()
-        failure = failure ?? "the node stops"
+        failure = failure ?? "the node is shutting down"
     }
 
     private func end() {
@@ -218,7 +218,7 @@ final class QuorumDriver: PartitionLogObserver {
     func propose(
         _ records: [MetadataRecord], version: MetadataVersion
     ) throws(QuorumRefusal) -> Offset {
-        guard node != nil else { throw .unavailable(failure ?? "the log has lost records, for want of room") }
+        guard node != nil else { throw .unavailable(failure ?? "the log has lost records for lack of space") }
         let batch: [UInt8]
         do {
             batch = try MetadataBatch.encode(records, version: version, timestamp: log.now)
@@ -238,7 +238,7 @@ final class QuorumDriver: PartitionLogObserver {
         }
         run()
         guard node != nil, failure == nil else {
-            throw .unavailable(failure ?? "there is no room for the change")
+            throw .unavailable(failure ?? "there is no disk space for the change")
         }
         return Offset(raft: proposal.endOffset)
     }
@@ -340,7 +340,7 @@ final class QuorumDriver: PartitionLogObserver {
         case .resetLog(let id, let ticket): install(id, ticket)
         case .deleteRecords(let offset):
             do { try log.deleteRecords(before: Offset(raft: offset)) } catch {
-                logger.log(.error, "metadata log not shortened", [LogField("reason", error)])
+                logger.log(.error, "old metadata log segments not deleted", [LogField("reason", error)])
             }
         case .send(let message): send(message)
         case .writeSnapshot(let id, let position, let bytes):
@@ -370,9 +370,9 @@ final class QuorumDriver: PartitionLogObserver {
         appendsAsLeader = role == .leader
         // Log at info level only once per epoch. While the leader is dead, a follower changes its role again
         // and again, with every failed pre-vote.
-        let isNews = (role == .leader || role == .follower) && epoch != loggedEpoch
-        if isNews { loggedEpoch = epoch }
-        let level: LogLevel = isNews ? .info : .debug
+        let isNewEpoch = (role == .leader || role == .follower) && epoch != loggedEpoch
+        if isNewEpoch { loggedEpoch = epoch }
+        let level: LogLevel = isNewEpoch ? .info : .debug
         logger.log(
             level, role == .leader ? "leads the metadata quorum" : "takes part in the metadata quorum",
             [
@@ -467,7 +467,7 @@ final class QuorumDriver: PartitionLogObserver {
     private func install(_ id: SnapshotID, _ ticket: LogTicket) {
         let snapshot: LoadedMetadata
         do { snapshot = try log.snapshots.read(MetadataSnapshotID(id)) } catch {
-            return fail(because: "the snapshot \(id) was sound a moment ago: \(error)")
+            return fail(because: "the snapshot \(id) is no longer readable: \(error)")
         }
         delegate?.quorumInstalled(snapshot)
         reportedOffset = max(reportedOffset, snapshot.endOffset)
@@ -489,7 +489,7 @@ final class QuorumDriver: PartitionLogObserver {
     }
 
     private func fail(because reason: String) {
-        logger.log(.error, "takes no further part in the metadata quorum", [LogField("reason", reason)])
+        logger.log(.error, "stopped participating in the metadata quorum", [LogField("reason", reason)])
         failure = reason
         end()
         delegate?.quorumFailed(because: reason)

@@ -99,14 +99,14 @@ public struct QuorumStateFile: Sendable {
         func node(_ key: String) throws(StateFileError) -> Int32? {
             guard let number = value[key]?.integer else { return nil }
             guard let id = Int32(exactly: number), id >= nobody else {
-                throw malformed("\(key) is \(number), which is no node ID")
+                throw malformed("\(key) is \(number), which is not a node ID")
             }
             return id == nobody ? nil : id
         }
         var state = QuorumState(
             leaderID: try node("leaderId"), leaderEpoch: LeaderEpoch(epoch), votedID: try node("votedId"))
         if let text = value["votedDirectoryId"]?.text {
-            guard let id = DirectoryID(text) else { throw malformed("votedDirectoryId is no ID") }
+            guard let id = DirectoryID(text) else { throw malformed("votedDirectoryId is not a valid ID") }
             state.votedDirectoryID = id == .unassigned ? nil : id
         }
         if version == 0, let voters = value["currentVoters"]?.array {

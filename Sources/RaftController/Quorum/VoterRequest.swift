@@ -50,7 +50,7 @@ final class VoterRequest {
                 .requestTimedOut, "node \(voter.id) does not answer at \(address); the voters are unchanged")
         } else {
             state = .proposing
-            obstacle = CommandRefusal(.requestTimedOut, "the time-out was over before it began")
+            obstacle = CommandRefusal(.requestTimedOut, "the request timed out before the change began")
         }
     }
 
@@ -83,7 +83,7 @@ final class VoterRequest {
 
     private func call() {
         guard case .add(let voter) = change, let endpoint = voter.endpoints.first else {
-            return finish(CommandRefusal(.invalidRequest, "a new voter must say where it listens"))
+            return finish(CommandRefusal(.invalidRequest, "a new voter needs a listener endpoint"))
         }
         let request = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
         controller.endpoint.peers?.ask(request, of: voter.id, at: endpoint) { [weak self] answer in
@@ -118,7 +118,7 @@ final class VoterRequest {
         controller.propose(change) { [self] in
             state = .committing
             obstacle = CommandRefusal(
-                .requestTimedOut, "no majority of the new voters has confirmed the change yet; it may come")
+                .requestTimedOut, "a majority of the new voters has yet to confirm the change")
             if !waitsForCommit { finish(nil) }
         } completion: { [weak self] refusal in
             guard let self, !isDone else { return }

@@ -11,10 +11,10 @@ struct LeaderAddress {
     /// Whether the address came from the leader itself, not from another node.
     let isFirstHand: Bool
 
-    /// Whether `news` should replace this address.
-    func isOutdone(by news: LeaderAddress) -> Bool {
+    /// Whether `other` should replace this address.
+    func isOutdone(by other: LeaderAddress) -> Bool {
         // Within one epoch, prefer the leader's own report: other nodes may know only its old address.
-        news.epoch > epoch || (news.epoch == epoch && (news.isFirstHand || !isFirstHand))
+        other.epoch > epoch || (other.epoch == epoch && (other.isFirstHand || !isFirstHand))
     }
 }
 

@@ -51,7 +51,7 @@ public final class QuorumEndpoint: QuorumMessenger {
     /// How long a request of another node may wait for Raft's response. Raft never responds if its state
     /// machine was discarded, or if the sender has sent a newer request. The time-out is longer than any
     /// normal delay, such as a fetch that waits for records or a write of `quorum-state`.
-    static let patienceNanoseconds: UInt64 = 3_000_000_000
+    static let timeoutNanoseconds: UInt64 = 3_000_000_000
     /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
 
@@ -86,7 +86,7 @@ public final class QuorumEndpoint: QuorumMessenger {
         }
         if case .beginQuorumEpoch(let body) = request { note(LeaderAddress(body)) }
         waiting[number] = Waiting(request: request, respond: respond)
-        arrivals.append((number, timeSource.monotonicNanoseconds() + Self.patienceNanoseconds))
+        arrivals.append((number, timeSource.monotonicNanoseconds() + Self.timeoutNanoseconds))
         driver.receive(message)
     }
 
@@ -140,7 +140,7 @@ public final class QuorumEndpoint: QuorumMessenger {
     func address(ofVoter id: Int32) -> VoterEndpoint? {
         if let leader = address(ofLeader: id) { return leader }
         let entry = driver.voters.voter(id)
-        if let news = movedVoters[id], news.from == entry?.endpoints { return news.to }
+        if let update = movedVoters[id], update.from == entry?.endpoints { return update.to }
         return entry?.endpoints.first
     }
 
@@ -152,8 +152,8 @@ public final class QuorumEndpoint: QuorumMessenger {
         movedVoters[moved.key.id] = (entry.endpoints, endpoint)
     }
 
-    private func note(_ news: LeaderAddress?) {
-        if let news, knownLeader?.isOutdone(by: news) ?? true { knownLeader = news }
+    private func note(_ update: LeaderAddress?) {
+        if let update, knownLeader?.isOutdone(by: update) ?? true { knownLeader = update }
     }
 
     private func take(_ response: QuorumResponse, to request: RaftMessage) {
@@ -162,7 +162,7 @@ public final class QuorumEndpoint: QuorumMessenger {
             driver.receive(try wire.message(response, to: request))
         } catch {
             logger.log(
-                .debug, "answer of another node not understood",
+                .debug, "invalid response from another node",
                 [LogField("node", request.receiver), LogField("reason", error)])
         }
     }

@@ -146,7 +146,7 @@ extension QuorumWire {
         case (.fetch(let response), .fetch): body = .fetchAnswer(try Self.fetch(response))
         case (.fetchSnapshot(let response), .fetchSnapshot):
             body = .fetchSnapshotAnswer(try Self.fetchSnapshot(response))
-        default: throw .malformed("the answer is to another request")
+        default: throw .malformed("the response belongs to another request")
         }
         return RaftMessage(
             sender: request.receiver, receiver: request.sender, request: request.request, body: body)

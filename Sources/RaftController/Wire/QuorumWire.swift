@@ -76,7 +76,7 @@ struct QuorumWire {
         _ code: ErrorCode, epoch: Int32, leaderID: Int32
     ) throws(QuorumWireError) -> AnswerHeader {
         let error = try error(code)
-        guard epoch >= 0 else { throw .malformed("the answer is of epoch \(epoch)") }
+        guard epoch >= 0 else { throw .malformed("the response has epoch \(epoch)") }
         return AnswerHeader(
             error: error, epoch: RaftEpoch(epoch), leaderID: leaderID == nobody ? nil : leaderID)
     }

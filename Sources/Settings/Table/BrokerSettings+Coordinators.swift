@@ -134,7 +134,7 @@ extension BrokerSettings {
         meaning: "whether a leader asks the transaction coordinator if a partition is part of a"
             + " transaction before it appends that transaction's records")
 
-    public static let transactionPatienceMilliseconds = BrokerSetting<Int>(
+    public static let transactionMarkerWaitMilliseconds = BrokerSetting<Int>(
         "add.partitions.to.txn.retry.backoff.max.ms", default: 100, .atLeast(0), .milliseconds,
         meaning: "milliseconds for which a producer's new transaction waits for its previous one"
             + " to complete; then the client gets a retriable error")
@@ -147,7 +147,7 @@ extension BrokerSettings {
             transactionPartitions.descriptor, transactionReplicationFactor.descriptor,
             transactionMinimumInSync.descriptor, transactionSegmentBytes.descriptor,
             transactionTimeoutCheckMilliseconds.descriptor, transactionExpiryCheckMilliseconds.descriptor,
-            transactionVerification.descriptor, transactionPatienceMilliseconds.descriptor,
+            transactionVerification.descriptor, transactionMarkerWaitMilliseconds.descriptor,
         ])
 
     public static let quotaWindows = BrokerSetting<Int>(

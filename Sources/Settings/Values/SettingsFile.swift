@@ -88,7 +88,8 @@ extension SettingValues {
             for name in superUserNames {
                 check(
                     name.contains(":") && !name.hasPrefix(":"),
-                    "super.users has \(quotedText(name)), which is no principal; write it as in User:admin")
+                    "super.users has \(quotedText(name)), which is not a principal; write it as in User:admin"
+                )
             }
         }
         return found

@@ -47,7 +47,7 @@ public enum AppendQueues {
             if choice == .ioUring { throw error }
             let queue = try EpollAppendQueue()
             log.log(
-                .warn, "the kernel refuses io_uring, appends go another way",
+                .warn, "io_uring unavailable, using epoll for appends",
                 [
                     LogField("backend", queue.name), LogField("error", error),
                     LogField("hint", SubmissionRing.hint(error.errno)),

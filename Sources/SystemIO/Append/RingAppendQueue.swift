@@ -9,8 +9,8 @@ internal import Glibc
 /// | --- | --- |
 /// | sync | fdatasync |
 /// | write | write |
-/// | write then sync, road `linked` | write, linked to fdatasync |
-/// | write then sync, road `inline` | pwritev by the lane at `submit`, then fdatasync by the ring |
+/// | write then sync, method `linked` | write, linked to fdatasync |
+/// | write then sync, method `inline` | pwritev by the lane at `submit`, then fdatasync by the ring |
 ///
 /// A write that comes back short, which also cancels the sync linked to it, is continued with what is left,
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
@@ -29,7 +29,7 @@ public final class RingAppendQueue: AppendQueue {
     public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty || ring.hasCompletions }
 
     let ring: SubmissionRing
-    private let road: WriteMethod
+    private let writeMethod: WriteMethod
     private let requests = AppendRequestPool(givesVectors: true)
     /// Subscripts of requests that the kernel has not been asked for.
     private var backlog = Backlog<Int>()
@@ -44,11 +44,11 @@ public final class RingAppendQueue: AppendQueue {
 
     /// - Parameters:
     ///   - entries: requests handed over at once; more wait for the next batch.
-    ///   - road: how writes are made.
+    ///   - writeMethod: how writes are made.
     /// - Throws: when the kernel refuses a ring.
-    public init(entries: Int = 256, road: WriteMethod = .linked) throws(IOError) {
+    public init(entries: Int = 256, writeMethod: WriteMethod = .linked) throws(IOError) {
         ring = try SubmissionRing(entries: max(entries, 8))
-        self.road = road
+        self.writeMethod = writeMethod
         completions = .allocate(capacity: SubmissionRing.drainBatch)
     }
 
@@ -143,7 +143,7 @@ public final class RingAppendQueue: AppendQueue {
         } else if requests.places[index].cursor.remaining == 0 {
             requests.places[index].isWritten = true
             finishInline(index)
-        } else if road == .inline || !file.isWritable {
+        } else if writeMethod == .inline || !file.isWritable {
             requests.writeNow(index)
             finishInline(index)
         } else {

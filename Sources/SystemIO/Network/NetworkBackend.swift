@@ -164,7 +164,7 @@ public enum NetworkBackends {
             if choice == .ioUring { throw error }
             let poller = try EpollPoller()
             log.log(
-                .warn, "the kernel refuses io_uring, the network goes another way",
+                .warn, "io_uring unavailable, using epoll for the network",
                 [
                     LogField("backend", poller.name), LogField("error", error),
                     LogField("hint", SubmissionRing.hint(error.errno)),

@@ -22,7 +22,7 @@ extension Socket {
     }
 
     /// Calls that wait throw `wouldBlock` after so long.
-    public func setPatience(milliseconds: Int64) throws(IOError) {
+    public func setTimeout(milliseconds: Int64) throws(IOError) {
         var limit = timeval()
         let bounded = max(milliseconds, 1)
         limit.tv_sec = Int(bounded / 1000)

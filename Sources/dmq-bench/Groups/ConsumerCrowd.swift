@@ -10,7 +10,7 @@ final class ConsumerCrowd: Crowd {
         var epoch: Int32 = 0
         var partitions: [ConsumerGroupHeartbeatResponse.TopicPartitions] = []
         /// What it has has changed, and it has not said so.
-        var hasNews = true
+        var hasUnreportedChange = true
 
         var partitionCount: Int { partitions.reduce(0) { $0 + $1.partitions.count } }
     }
@@ -36,7 +36,9 @@ final class ConsumerCrowd: Crowd {
             // Real members come back after seconds; in a large group nothing happens before.
             dmq_nap(UInt64(members.count) * 1_000_000)
             let last = members.map(\.epoch).max() ?? 0
-            let isDone = members.allSatisfy { $0.epoch == last && $0.partitionCount == 1 && !$0.hasNews }
+            let isDone = members.allSatisfy {
+                $0.epoch == last && $0.partitionCount == 1 && !$0.hasUnreportedChange
+            }
             if isDone { return }
         }
         throw BenchmarkError.wrongResult("the group has not come to rest in \(Self.roundLimit) rounds")
@@ -50,13 +52,13 @@ final class ConsumerCrowd: Crowd {
                 groupID: Self.group, memberID: member.id, memberEpoch: member.epoch,
                 rebalanceTimeoutMilliseconds: isJoining ? 300_000 : -1,
                 subscribedTopicNames: isJoining ? [GroupCrowd.topic] : nil,
-                topicPartitions: member.hasNews
+                topicPartitions: member.hasUnreportedChange
                     ? member.partitions.map { Owned(topicID: $0.topicID, partitions: $0.partitions) } : nil)
         } _: { member, response in
             try CrowdConnections.check(response.errorCode, "ConsumerGroupHeartbeat")
             member.epoch = response.memberEpoch
             let given = response.assignment?.topicPartitions ?? member.partitions
-            member.hasNews = given != member.partitions
+            member.hasUnreportedChange = given != member.partitions
             member.partitions = given
         }
     }

@@ -21,7 +21,7 @@ final class TestedCluster {
     private let directory: WorkDirectory
 
     /// For what a cluster does by itself: elections, replicas that catch up.
-    private static let patienceNanoseconds: UInt64 = 60_000_000_000
+    private static let timeoutNanoseconds: UInt64 = 60_000_000_000
     /// Between two questions.
     private static let pauseNanoseconds: UInt64 = 5_000_000
 
@@ -199,7 +199,7 @@ final class TestedCluster {
 
     /// Asks again and again, also after errors, as a node that starts or loses its peers has some.
     private func wait(for what: String, until isTrue: () throws -> Bool) throws {
-        let end = dmq_nanoseconds() + Self.patienceNanoseconds
+        let end = dmq_nanoseconds() + Self.timeoutNanoseconds
         while (try? isTrue()) != true {
             guard dmq_nanoseconds() < end else { throw BenchmarkError.broker("waited in vain for \(what)") }
             dmq_nap(Self.pauseNanoseconds)

@@ -10,7 +10,7 @@ enum NameKind: String, CaseIterable {
     case brokerSettings = "broker-settings"
 
     /// The time that a person waits for a completion, in milliseconds.
-    private static let patienceMilliseconds: Int64 = 1_500
+    private static let timeoutMilliseconds: Int64 = 1_500
 
     private static let quotaNames = [
         "connection_creation_rate", "consumer_byte_rate", "controller_mutation_rate", "producer_byte_rate",
@@ -34,9 +34,9 @@ enum NameKind: String, CaseIterable {
         let properties = try ClientOptions.properties()
         var configuration = try properties.configuration(
             bootstrapServers: ClientOptions.bootstrapServers(nil, properties), clientID: "dmq")
-        configuration.apiMilliseconds = Self.patienceMilliseconds
-        configuration.requestMilliseconds = Self.patienceMilliseconds
-        configuration.connectMilliseconds = Self.patienceMilliseconds
+        configuration.apiMilliseconds = Self.timeoutMilliseconds
+        configuration.requestMilliseconds = Self.timeoutMilliseconds
+        configuration.connectMilliseconds = Self.timeoutMilliseconds
         let client = try Client(configuration)
         let admin = Admin(client)
         do {

@@ -93,13 +93,13 @@ final class ConsumeRun {
 struct OutageReporter {
     private var told: Set<TopicPartition> = []
 
-    private static let patienceMilliseconds: Int64 = 3_000
+    private static let outageMilliseconds: Int64 = 3_000
 
     mutating func look(at consumer: Consumer) async throws {
-        let outages = try await consumer.outages(ofMilliseconds: Self.patienceMilliseconds)
-        var news = Unavailable()
-        for (partition, error) in outages where !told.contains(partition) { news.add(partition, error) }
-        news.complain()
+        let outages = try await consumer.outages(ofMilliseconds: Self.outageMilliseconds)
+        var newOutages = Unavailable()
+        for (partition, error) in outages where !told.contains(partition) { newOutages.add(partition, error) }
+        newOutages.complain()
         told = Set(outages.keys)
     }
 }

@@ -137,13 +137,13 @@ final class BusyNode {
     }
 
     private func connect(_ listener: Int) throws -> BrokerClient {
-        let patience = expectsAnswers ? Self.longMilliseconds : Self.briefMilliseconds
+        let timeout = expectsAnswers ? Self.longMilliseconds : Self.briefMilliseconds
         if let known = connections[listener] {
-            try known.socket.setPatience(milliseconds: patience)
+            try known.socket.setTimeout(milliseconds: timeout)
             return known.client
         }
         let socket = try Socket.connect(port: test.node.listeners[listener].address.port)
-        try socket.setPatience(milliseconds: patience)
+        try socket.setTimeout(milliseconds: timeout)
         let client = BrokerClient(socket)
         if listener == 1 {
             _ = try client.ask(SaslHandshakeRequest(mechanism: "PLAIN"), version: 1)

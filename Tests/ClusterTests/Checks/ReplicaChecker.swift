@@ -62,7 +62,7 @@ final class ReplicaChecker {
 
     func fail(_ message: String) { if failure == nil { failure = message } }
 
-    // MARK: News
+    // MARK: Events
 
     func noteAcknowledged(_ acknowledgement: Acknowledgement) { newAcknowledgements.append(acknowledgement) }
 

@@ -45,7 +45,7 @@ final class ClusterSimulation {
     /// Far more than any run has.
     private static let maximumEventCount = 5_000_000
     /// How long everything may take that has to happen once the faults are over.
-    private static let patienceMilliseconds: UInt64 = 30_000
+    private static let settleMilliseconds: UInt64 = 30_000
 
     /// - Parameter faults: what goes wrong; nil: the seed decides.
     init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil) throws {
@@ -124,7 +124,7 @@ final class ClusterSimulation {
     }
 
     private func expect(_ what: () -> String, _ isDone: () -> Bool) {
-        run(milliseconds: Self.patienceMilliseconds, until: isDone)
+        run(milliseconds: Self.settleMilliseconds, until: isDone)
         if failure == nil, !isDone() { fail("this does not happen: \(what())") }
     }
 

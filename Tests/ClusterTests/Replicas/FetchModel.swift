@@ -24,7 +24,7 @@ final class ParkedFetch: FetchWaiter {
     private var mayWait: Bool
     private(set) var isAnswered = false
 
-    /// - Parameter session: nil: everything is answered, news or not.
+    /// - Parameter session: nil: everything is answered, changed or not.
     init(
         _ broker: SimulatedBroker, _ asked: [ReplicaFetchPartition], _ session: FetchSessionModel?,
         sessionID: Int32, mayWait: Bool, reply: @escaping (ReplicaFetchResponse) -> Void
@@ -104,10 +104,10 @@ final class ParkedFetch: FetchWaiter {
             return
         }
         isAnswered = true
-        reply(ReplicaFetchResponse(sessionID: sessionID, partitions: answers.filter(isNews)))
+        reply(ReplicaFetchResponse(sessionID: sessionID, partitions: answers.filter(hasChanged)))
     }
 
-    private func isNews(_ answer: FetchedPartition) -> Bool {
+    private func hasChanged(_ answer: FetchedPartition) -> Bool {
         guard let session else { return true }
         let offsets = [answer.highWatermark, answer.logStartOffset]
         defer { session.told[answer.partition] = offsets }

@@ -62,7 +62,8 @@ final class SimulatedBroker: CheckedBroker {
             timeSource: simulation.clock, logger: logger, newID: newID)
         queue = SimulatedAppendQueue(fileSystem, seed: simulation.random.next(), pace: simulation.pace)
         lane = LogLane(
-            queue: queue, timeSource: simulation.clock, road: simulation.usesQueuedRoad ? .queued : .direct)
+            queue: queue, timeSource: simulation.clock,
+            appendMethod: simulation.usesQueuedAppends ? .queued : .direct)
         logs = LogManager(store: store, lane: lane)
         let settings = LogConfiguration.simulated
         let recovered = store.recoverLogs(settings: { _ in settings }, run: { jobs in jobs.forEach { $0() } })

@@ -54,7 +54,7 @@ final class CoordinationUsers {
     private var generations: [String: Int] = [:]
     /// Names are given up after so many operations, so that no history is too long to be explained.
     private static let historyCount = 60
-    private static let patienceMilliseconds: Int64 = 400
+    private static let timeoutMilliseconds: Int64 = 400
 
     init(seed: UInt64, clock: SimulatedClock) {
         generator = SeededGenerator(seed: seed ^ 0x05e2)
@@ -85,7 +85,7 @@ final class CoordinationUsers {
     func use(_ controller: Controller, onlyReading: Bool = false) {
         if isResting || below(4) > 0 { return }
         let user = users[below(users.count)]
-        if let since = user.waitsSince, milliseconds - since < Self.patienceMilliseconds { return }
+        if let since = user.waitsSince, milliseconds - since < Self.timeoutMilliseconds { return }
         user.waitsSince = milliseconds
         guard let session = user.session else { return begin(user, controller) }
         switch onlyReading ? 0 : below(12) {

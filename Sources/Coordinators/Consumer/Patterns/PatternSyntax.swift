@@ -76,11 +76,11 @@ public enum PatternError: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .tooLong(let count, let limit): "it has \(count) bytes, more than \(limit)"
-        case .tooDeep: "its groups are too deep in each other"
+        case .tooDeep: "its groups are nested too deeply"
         case .tooLarge: "its repetitions make it too large"
         case .tooCostly: "it takes too long to match"
-        case .unexpectedEnd: "it ends where more should follow"
-        case .unmatchedParenthesis: "a parenthesis has no counterpart"
+        case .unexpectedEnd: "it ends unexpectedly"
+        case .unmatchedParenthesis: "a parenthesis is unmatched"
         case .nothingToRepeat(let operation): "there is nothing that \(operation) could repeat"
         case .badRepetition(let text): "the repetition \(text) is not allowed"
         case .badRange(let text): "the range \(text) is not allowed"
