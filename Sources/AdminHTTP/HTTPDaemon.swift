@@ -58,7 +58,7 @@ struct HTTPDaemon {
         let server = Unmanaged<AdminServer>.fromOpaque(call.context).takeUnretainedValue()
         guard let kept = call.slot.pointee else { return began(call, server) }
         let exchange = Unmanaged<HTTPExchange>.fromOpaque(kept).takeUnretainedValue()
-        if call.byte_count.pointee > 0 { return exchange.take(call) ? .YES : .NO }
+        if call.byte_count.pointee > 0 { return exchange.appendBody(call) ? .YES : .NO }
         if exchange.isAnswered { return .YES }
         if let answer = exchange.foundAnswer { return send(answer, exchange, server, call.connection) }
         if exchange.isComplete {

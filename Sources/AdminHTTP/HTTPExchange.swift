@@ -67,7 +67,7 @@ final class HTTPExchange: @unchecked Sendable {
 
     /// Takes a part of the body.
     /// - Returns: false when so much has come that nothing more is worth to be read.
-    func take(_ call: dmq_http_call) -> Bool {
+    func appendBody(_ call: dmq_http_call) -> Bool {
         let count = call.byte_count.pointee
         call.byte_count.pointee = 0
         receivedByteCount += count

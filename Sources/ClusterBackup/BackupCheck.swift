@@ -48,7 +48,7 @@ public struct BackupCheck: Sendable {
         var recordCount: Int64 = 0
         if let file = try folder.batches(topic, partition) {
             while let header = try file.peek() {
-                _ = try file.take(header)
+                _ = try file.readBatch(header)
                 recordCount += Int64(header.recordCount)
                 progress.add(records: Int64(header.recordCount), bytes: header.byteCount)
             }

@@ -224,9 +224,9 @@ public final class BackupRun {
     private func plan(_ jobs: [TopicPartition: Job]) async throws -> [PartitionCopy] {
         let all = jobs.keys.inOrder()
         var unavailable = Unavailable()
-        let starts = unavailable.take(try await client.availableOffsets(all, .earliest))
+        let starts = unavailable.separateErrors(try await client.availableOffsets(all, .earliest))
         // The last stable offset: records of open transactions come with a later backup.
-        let ends = unavailable.take(
+        let ends = unavailable.separateErrors(
             try await client.availableOffsets(all, .latest, isolation: .readCommitted))
         report(unavailable)
         return try all.compactMap { partition -> PartitionCopy? in

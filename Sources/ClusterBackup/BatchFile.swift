@@ -24,7 +24,7 @@ final class BatchFile {
         file.advise(.sequential, 0..<byteCount)
     }
 
-    /// The header of the next batch, which `skip` or `take` must follow; nil at the end.
+    /// The header of the next batch, which `skip` or `readBatch` must follow; nil at the end.
     func peek() throws -> RecordBatchHeader? {
         if let rest { return rest.header }
         if position == byteCount { return nil }
@@ -54,7 +54,7 @@ final class BatchFile {
         while let header = try peek(), header.baseOffset < start {
             count += Int64(header.recordCount)
             if header.lastOffset >= start {
-                rest = try Self.records(from: start, of: take(header), header)
+                rest = try Self.records(from: start, of: readBatch(header), header)
                 return count - Int64(rest?.header.recordCount ?? 0)
             }
             skip(header)
@@ -90,7 +90,7 @@ final class BatchFile {
     }
 
     /// Reads the batch and checks its checksum.
-    func take(_ header: RecordBatchHeader) throws -> BufferSlice {
+    func readBatch(_ header: RecordBatchHeader) throws -> BufferSlice {
         if let rest = rest.take() { return rest.bytes }
         let buffer = IOBuffer(byteCount: header.byteCount)
         let count = try file.read(into: buffer, 0..<header.byteCount, at: position)

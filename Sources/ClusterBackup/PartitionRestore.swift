@@ -62,7 +62,7 @@ final class PartitionRestore {
             let start = recordCount
             if start + Int64(header.recordCount) <= end {
                 if needsRecords(header) {
-                    try translate(try file.take(header), header)
+                    try translate(try file.readBatch(header), header)
                 } else {
                     translate(header)
                     file.skip(header)
@@ -73,7 +73,7 @@ final class PartitionRestore {
             guard start >= end else {
                 throw CommandFailure("\(partition) has other records than the backup; delete the topic first")
             }
-            let bytes = try file.take(header)
+            let bytes = try file.readBatch(header)
             if needsRecords(header) { try translate(bytes, header) } else { translate(header) }
             recordCount += Int64(header.recordCount)
             return try prepared(bytes, header, start: Offset(start))

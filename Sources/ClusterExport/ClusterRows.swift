@@ -133,7 +133,7 @@ public struct ClusterRows {
         await attempt("offsets") { rows in
             var unavailable = Unavailable()
             let answers = try await client.availableOffsets(partitions, query)
-            found = unavailable.take(answers).mapValues(\.offset.rawValue)
+            found = unavailable.separateErrors(answers).mapValues(\.offset.rawValue)
             if query != .latest { return }
             for (partition, error) in unavailable.errors.sorted(by: { "\($0.key)" < "\($1.key)" }) {
                 rows.missing.append(("offsets of \(partition)", error.cause))

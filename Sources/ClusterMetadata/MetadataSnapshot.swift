@@ -145,7 +145,7 @@ public struct MetadataSnapshotReader {
     public init() {}
 
     /// Decodes the next batch of the snapshot file and applies its records to the image.
-    public mutating func take(
+    public mutating func readBatch(
         _ batch: RawSpan, header: RecordBatchHeader
     ) throws(MetadataSnapshotError) {
         var entries: [(MetadataEntry, Offset)] = []
@@ -156,10 +156,10 @@ public struct MetadataSnapshotReader {
         } catch {
             throw .batch(error)
         }
-        for (entry, offset) in entries { try take(entry, offset) }
+        for (entry, offset) in entries { try applyEntry(entry, offset) }
     }
 
-    private mutating func take(_ entry: MetadataEntry, _ offset: Offset) throws(MetadataSnapshotError) {
+    private mutating func applyEntry(_ entry: MetadataEntry, _ offset: Offset) throws(MetadataSnapshotError) {
         if isComplete { throw .afterFooter(offset) }
         switch entry {
         case .control(.snapshotHeader(let timestamp)): lastTimestamp = timestamp

@@ -10,7 +10,7 @@ public struct MetadataTransaction: Sendable {
 
     /// Processes the next record of the log.
     /// - Returns: the records to apply now; none while a transaction is open.
-    public mutating func take(_ record: MetadataRecord) -> [MetadataRecord] {
+    public mutating func acceptRecord(_ record: MetadataRecord) -> [MetadataRecord] {
         switch record {
         case .beginTransaction:
             held = []

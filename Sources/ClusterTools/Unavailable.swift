@@ -13,7 +13,7 @@ public struct Unavailable: Sendable {
     public mutating func add(_ partition: TopicPartition, _ error: ClientError) { errors[partition] = error }
 
     /// Separates results from errors.
-    public mutating func take<Value>(_ results: [TopicPartition: Result<Value, ClientError>])
+    public mutating func separateErrors<Value>(_ results: [TopicPartition: Result<Value, ClientError>])
         -> [TopicPartition:
         Value]
     {

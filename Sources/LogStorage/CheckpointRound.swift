@@ -8,8 +8,8 @@ internal import SystemIO
 /// - `LogManager.beginCheckpoint`, on the lane, collects each log's recovery point, unsynced indexes and
 ///   producer snapshot.
 /// - `syncLogs`, on any thread, syncs those indexes and snapshots.
-/// - `LogManager.take`, on the lane, records the recovery points in memory. It skips logs that were truncated
-///   or closed meanwhile.
+/// - `LogManager.applyRound`, on the lane, records the recovery points in memory. It skips logs that were
+///   truncated or closed meanwhile.
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
@@ -34,7 +34,7 @@ public final class CheckpointRound: @unchecked Sendable {
     /// Whether `syncLogs` has anything to do.
     public var needsSync: Bool { parts.contains(where: \.needsSync) }
 
-    /// Syncs the logs' indexes and producer snapshots. `LogManager.take` handles any failure later.
+    /// Syncs the logs' indexes and producer snapshots. `LogManager.applyRound` handles any failure later.
     public func syncLogs() {
         for index in parts.indices where parts[index].needsSync { parts[index].sync() }
     }
@@ -136,20 +136,20 @@ extension PartitionLog {
 
     /// Marks the indexes in `part` as synced and gives its producer snapshot its final name. Returns the
     /// offsets to write to the checkpoint files.
-    fileprivate func take(_ part: CheckpointPart) throws(LogError) -> RecoveryPoint {
+    fileprivate func applyCheckpointPart(_ part: CheckpointPart) throws(LogError) -> RecoveryPoint {
         if let failure = part.failure { throw directory.writeFailed(failure) }
         if let synced = part.offsets { part.segment.openedOffsetIndex?.noteSynced(synced) }
         if let synced = part.times { part.segment.openedTimeIndex?.noteSynced(synced) }
         if let synced = part.transactions { part.segment.openedTransactionIndex?.noteSynced(synced) }
         if let snapshot = part.snapshot {
-            do { try take(snapshot) } catch { throw directory.writeFailed(error) }
+            do { try installProducerSnapshot(snapshot) } catch { throw directory.writeFailed(error) }
         }
         return try prepareCheckpoint(syncedUpTo: part.recoveryPoint)
     }
 }
 
 extension PartitionLog {
-    private func take(_ snapshot: CheckpointPart.SnapshotDraft) throws(IOError) {
+    private func installProducerSnapshot(_ snapshot: CheckpointPart.SnapshotDraft) throws(IOError) {
         // A segment roll may have written a newer snapshot meanwhile.
         guard snapshotOffset ?? Offset(-1) < snapshot.offset else { return snapshot.discard() }
         try place.fileSystem.rename(snapshot.path, to: place.filePath(.producerSnapshot, snapshot.offset))
@@ -170,7 +170,7 @@ extension LogManager {
     /// - Returns: true if logs remain, so that it must be called again. The call returns early after writing
     ///   a log's leader epoch file, because that write blocks the thread and other work should get a chance
     ///   to run.
-    public func take(_ round: CheckpointRound) -> Bool {
+    public func applyRound(_ round: CheckpointRound) -> Bool {
         while let part = round.parts.popLast() {
             guard part.directory.failure == nil else {
                 if let failure = part.failure { round.refusal = part.directory.fail(failure) }
@@ -184,7 +184,7 @@ extension LogManager {
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
             let hasEpochs = part.log.leaderEpochs.unwrittenFrom != nil
             do {
-                let point = try part.log.take(part)
+                let point = try part.log.applyCheckpointPart(part)
                 note(point, of: part.log)
                 round.points.append((part, point))
             } catch {
@@ -210,7 +210,7 @@ extension LogManager {
     public func checkpoint() throws(LogError) {
         let round = beginCheckpoint()
         round.syncLogs()
-        while take(round) {}
+        while applyRound(round) {}
         try round.writeFiles()
         try finish(round)
     }

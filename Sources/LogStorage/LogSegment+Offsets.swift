@@ -29,7 +29,7 @@ extension LogSegment {
             let fault: OffsetOrder.Fault?
             do {
                 guard let header = try scanner.next() else { break }
-                fault = order.take(header, at: position)
+                fault = order.checkBatch(header, at: position)
             } catch {
                 guard case .corrupt(_, _, let reason) = error else { throw error }
                 fault = OffsetOrder.Fault(position: position, reason: reason)

@@ -201,7 +201,7 @@ extension LogSegment {
         var scanner = try scanner(from: from, to: byteCount, buffer: buffer)
         var order = OffsetOrder(from: baseOffset, to: endOffset)
         while let header = try scanner.next() {
-            if let fault = order.take(header, at: scanner.position - Int64(header.byteCount)) {
+            if let fault = order.checkBatch(header, at: scanner.position - Int64(header.byteCount)) {
                 throw fault.error(path: filePath)
             }
             if let endOffset, header.nextOffset >= endOffset { break }

@@ -81,7 +81,7 @@ extension LogStore {
         let workers = min(found.count, configuration.recoveryThreadsPerDirectory * directories.count)
         let job = { @Sendable [timeSource] in
             let context = ScanContext(timeSource: timeSource)
-            while let next = work.take() {
+            while let next = work.claimNext() {
                 let one = recover(next, context)
                 if let one { work.finish(one) }
                 if !(one?.needsSync ?? false) { progress.finishOne() }
@@ -100,7 +100,7 @@ extension LogStore {
         let workers = min(work.count, Self.logsInSync * directories.count)
         guard workers > 0 else { return logs }
         let job = { @Sendable in
-            while var next = work.take() {
+            while var next = work.claimNext() {
                 do throws(LogError) {
                     try next.sync()
                     work.finish(next)
@@ -212,7 +212,7 @@ private final class SharedWork<Item: Sendable, Outcome: Sendable>: Sendable {
     var results: [Outcome] { state.withLock { $0.results } }
 
     /// Returns the next unprocessed item; nil when none is left.
-    func take() -> Item? {
+    func claimNext() -> Item? {
         let index = state.withLock { state in
             defer { state.next += 1 }
             return state.next

@@ -33,7 +33,7 @@ struct OffsetOrder {
 
     /// Checks the next batch of the segment.
     /// - Returns: a fault in this batch or in the previous one; nil if the offsets are in order.
-    mutating func take(_ header: RecordBatchHeader, at position: Int64) -> Fault? {
+    mutating func checkBatch(_ header: RecordBatchHeader, at position: Int64) -> Fault? {
         if let fault = overlap(header, at: position) { return fault }
         guard header.nextOffset > header.baseOffset else {
             return Fault(

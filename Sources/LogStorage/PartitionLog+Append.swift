@@ -106,7 +106,7 @@ extension PartitionLog {
                 RecordBatch.setMaxTimestamp(header.maxTimestamp, in: &bytes)
             }
             header.baseOffset = nextOffset
-            try take(header, at: position, of: batches.buffer)
+            try recordAppendedBatch(header, at: position, of: batches.buffer)
             nextOffset = header.nextOffset
             position += header.byteCount
         }
@@ -176,7 +176,7 @@ extension PartitionLog {
             if header.partitionLeaderEpoch > (leaderEpochs.latest?.epoch ?? .none) {
                 leaderEpochs.assign(header.partitionLeaderEpoch, header.baseOffset)
             }
-            try take(header, at: position, of: batches.buffer)
+            try recordAppendedBatch(header, at: position, of: batches.buffer)
             nextOffset = header.nextOffset
             position += header.byteCount
         }
@@ -409,7 +409,9 @@ extension PartitionLog {
     }
 
     /// Updates indexes, producer state and the transaction index for a batch. Does not write the batch.
-    private func take(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer) throws(LogError) {
+    private func recordAppendedBatch(_ header: RecordBatchHeader, at position: Int, of buffer: IOBuffer)
+        throws(LogError)
+    {
         let segment = segments.active
         segment.noteBatch(header, indexInterval: configuration.indexIntervalByteCount)
         guard header.hasProducerID, header.attributes.isControl,

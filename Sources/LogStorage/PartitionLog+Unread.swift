@@ -82,7 +82,7 @@ extension PartitionLog {
             guard let header = try scanner.next(), header.baseOffset < search.end else { return false }
             if try !isUnseen(header, &search) {
                 if header.baseOffset >= search.start && !header.attributes.hasDeleteHorizon {
-                    search.take(header)
+                    search.countBatch(header)
                 } else {
                     try countRecords(of: header, at: position, of: file, &search)
                 }
@@ -135,7 +135,7 @@ extension PartitionLog {
 
 extension PartitionLog.UnreadSearch {
     /// Counts a whole batch.
-    fileprivate mutating func take(_ header: RecordBatchHeader) {
+    fileprivate mutating func countBatch(_ header: RecordBatchHeader) {
         count += Int64(header.recordCount)
         let isStamped = header.attributes.timestampType == .logAppendTime
         first =

@@ -45,7 +45,7 @@ struct SegmentScanner {
         } catch {
             return try endsInZeros() ? .end(.zeros, reason: "zeros") : .end(.invalid, reason: "\(error)")
         }
-        if let fault = order.take(header, at: position) { return .end(.invalid, reason: fault.reason) }
+        if let fault = order.checkBatch(header, at: position) { return .end(.invalid, reason: fault.reason) }
         guard Int64(header.byteCount) <= left else {
             return .end(.invalid, reason: "a batch of \(header.byteCount) bytes, of which \(left) are there")
         }

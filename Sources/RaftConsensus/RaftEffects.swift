@@ -130,7 +130,7 @@ struct EffectQueue: Hashable, Sendable {
 
     /// Removes and returns the effects up to and including the next write of the election state. Returns none
     /// while such a write is in progress.
-    mutating func take() -> [RaftEffect] {
+    mutating func removeReadyEffects() -> [RaftEffect] {
         if awaited != nil { return [] }
         for (index, effect) in effects.enumerated() {
             guard case .persist(_, let token) = effect else { continue }

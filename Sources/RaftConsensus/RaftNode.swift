@@ -192,7 +192,7 @@ public struct RaftNode: Sendable {
     /// Removes and returns the effects to carry out now, in order. Call it until it returns an empty array.
     public mutating func takeEffects() -> [RaftEffect] {
         if ignores(.promiseBeforeMessage) { effects.stopWaiting() }
-        return effects.take()
+        return effects.removeReadyEffects()
     }
 
     // MARK: Time

@@ -363,7 +363,7 @@ extension Controller: QuorumDriverDelegate {
             let count = pending.firstIndex { $0.endOffset > offset } ?? pending.count
             done = Array(pending.prefix(count))
             pending.removeFirst(count)
-            records = take(done, upTo: offset, noting: &delta)
+            records = applyCommittedWrites(done, upTo: offset, noting: &delta)
         } else if !replay(upTo: offset, noting: &delta, { records.append($0) }) {
             return
         }
@@ -383,7 +383,7 @@ extension Controller: QuorumDriverDelegate {
     }
 
     /// Applies the committed records of this leader's own commands from memory, without reading the log.
-    private func take(
+    private func applyCommittedWrites(
         _ done: [Pending], upTo offset: Offset, noting delta: inout MetadataDelta
     ) -> [MetadataRecord] {
         let records = done.flatMap(\.records)

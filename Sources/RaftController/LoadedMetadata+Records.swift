@@ -6,13 +6,13 @@ internal import RecordFormat
 /// Applies committed records to the metadata image. Also tracks two facts that the image does not store: when
 /// each broker was fenced, and whether the log has records that Apache Kafka cannot read.
 extension LoadedMetadata {
-    mutating func take(
+    mutating func applyEntry(
         _ entry: MetadataEntry, at offset: Offset, noting delta: inout MetadataDelta,
         _ applied: (MetadataRecord) -> Void
     ) throws(MetadataBatchError) {
         if isUnportable(entry) { unportableEndOffset = offset + 1 }
         guard case .record(let record) = entry else { return }
-        for record in transaction.take(record) {
+        for record in transaction.acceptRecord(record) {
             do { try apply(record, noting: &delta) } catch { throw .image(offset: offset, error) }
             applied(record)
         }

@@ -174,7 +174,7 @@ public final class MetadataLog {
                     // Skip records outside the requested range. A snapshot that Apache Kafka wrote may end in
                     // the middle of a batch.
                     if offset < first || offset >= end { return }
-                    try metadata.take(entry, at: offset, noting: &delta, applied)
+                    try metadata.applyEntry(entry, at: offset, noting: &delta, applied)
                 }
             }
             metadata.endOffset = max(first, min(next, end))

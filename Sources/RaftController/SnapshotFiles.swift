@@ -83,7 +83,7 @@ struct SnapshotFiles {
             var reader = MetadataSnapshotReader()
             var batches = BatchFile(file: file, endPosition: try file.byteCount())
             while let (buffer, header) = try batches.next() {
-                try reader.take(buffer.bytes(0..<header.byteCount), header: header)
+                try reader.readBatch(buffer.bytes(0..<header.byteCount), header: header)
             }
             let voters = reader.voters
             let (image, timestamp) = try reader.finish()

@@ -31,7 +31,7 @@ struct DeletionWaiters {
     mutating func remove(_ id: DeletionWaitID) { entries.removeAll { $0.id == id } }
 
     /// Takes out those that waited for no more than `lowWatermark`.
-    mutating func take(upTo lowWatermark: Offset) -> [Completion] {
+    mutating func removeWaiters(upTo lowWatermark: Offset) -> [Completion] {
         let done = entries.filter { $0.logStartOffset <= lowWatermark }.map(\.done)
         if !done.isEmpty { entries.removeAll { $0.logStartOffset <= lowWatermark } }
         return done
@@ -54,6 +54,6 @@ extension LeaderReplica {
     func lowWatermarkAdvanced() {
         if deletionWaiters.isEmpty { return }
         let lowWatermark = lowWatermark
-        for done in deletionWaiters.take(upTo: lowWatermark) { done(.success(lowWatermark)) }
+        for done in deletionWaiters.removeWaiters(upTo: lowWatermark) { done(.success(lowWatermark)) }
     }
 }

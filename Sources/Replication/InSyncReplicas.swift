@@ -40,7 +40,7 @@ struct InSyncReplicas {
     /// Takes over what the controller has confirmed. What was proposed for an earlier partition epoch has
     /// been carried out by that, or never will be: the controller refuses it.
     /// - Returns: false where that is older than what is known.
-    mutating func take(_ replicas: [Int32], partitionEpoch epoch: Int32) -> Bool {
+    mutating func applyCommitted(_ replicas: [Int32], partitionEpoch epoch: Int32) -> Bool {
         if epoch < partitionEpoch { return false }
         if epoch > partitionEpoch { pending = nil }
         committed = replicas

@@ -149,7 +149,7 @@ extension LeaderReplica {
             return diverging
         }
         guard progress.fetchOffset <= log.writtenEndOffset else { throw outOfRange(progress.fetchOffset) }
-        followers[index].take(
+        followers[index].recordProgress(
             progress, leaderEndOffset: log.writtenEndOffset, purgeCount: log.purgeCount, isSynced: isSynced,
             now: now)
         updateCount(index, now: now)
@@ -262,10 +262,10 @@ extension LeaderReplica {
         context.propose(proposal)
     }
 
-    /// As `InSyncReplicas.take`, and counts the change.
+    /// As `InSyncReplicas.applyCommitted`, and counts the change.
     func takeInSync(_ replicas: [Int32], partitionEpoch: Int32) -> Bool {
         let before = inSync.committed
-        guard inSync.take(replicas, partitionEpoch: partitionEpoch) else { return false }
+        guard inSync.applyCommitted(replicas, partitionEpoch: partitionEpoch) else { return false }
         if before != replicas { context.inSyncChanges.note(before, replicas) }
         return true
     }

@@ -116,7 +116,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         log.observer = nil
         failProducers(above: Offset(-1), reason)
         wakeFetches()
-        for done in deletionWaiters.take(upTo: Offset(.max)) { done(.failure(reason)) }
+        for done in deletionWaiters.removeWaiters(upTo: Offset(.max)) { done(.failure(reason)) }
     }
 
     // MARK: Appends

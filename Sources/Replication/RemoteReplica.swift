@@ -36,7 +36,7 @@ struct RemoteReplica {
     /// Takes over what a request says, unless a later one has arrived before it: the report of a sync goes
     /// another way than the fetch that waits for records, and may overtake it.
     /// - Parameter leaderEndOffset: up to which the follower could have read.
-    mutating func take(
+    mutating func recordProgress(
         _ progress: FollowerProgress, leaderEndOffset: Offset, purgeCount: Int, isSynced: Bool, now: Duration
     ) {
         if isOvertaken(progress) { return }

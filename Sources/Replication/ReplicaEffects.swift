@@ -4,8 +4,8 @@ internal import Base
 public struct ReplicaEffects: Sendable {
     /// Changes of in-sync replicas, for the controller. `ReplicaManager.finish` takes the outcome of each.
     public var proposals: [InSyncProposal] = []
-    /// For the leaders of partitions that are followed. `ReplicaManager.take` takes the answer, `fail` the
-    /// notice that none will come.
+    /// For the leaders of partitions that are followed. `ReplicaManager.handleFetchResponse` takes the
+    /// answer, `fail` the notice that none will come.
     public var fetches: [ReplicaFetchRequest] = []
 
     public var isEmpty: Bool { proposals.isEmpty && fetches.isEmpty }

@@ -300,7 +300,7 @@ final class ReplicaFetcher {
         for replica in replicas.values { note(replica) }
     }
 
-    func take(_ response: ReplicaFetchResponse, to request: ReplicaFetchRequest, _ now: Duration) {
+    func handleResponse(_ response: ReplicaFetchResponse, to request: ReplicaFetchRequest, _ now: Duration) {
         guard finish(request) else { return }
         if response.isSessionLost {
             beginAnew(after: request)
@@ -314,21 +314,25 @@ final class ReplicaFetcher {
         for fetched in response.partitions {
             guard let replica = replicas[fetched.partition] else { continue }
             if request.kind == .poll {
-                if let asked = replica.fetchState.session { take(fetched, asked, replica, now) }
+                if let asked = replica.fetchState.session {
+                    handleFetchedPartition(fetched, asked, replica, now)
+                }
                 continue
             }
             // Usually in the order in which they were asked for.
             if next >= request.partitions.count || request.partitions[next].partition != fetched.partition {
                 next = request.partitions.firstIndex { $0.partition == fetched.partition } ?? Int.max - 1
             }
-            if next < request.partitions.count { take(fetched, request.partitions[next], replica, now) }
+            if next < request.partitions.count {
+                handleFetchedPartition(fetched, request.partitions[next], replica, now)
+            }
             next += 1
         }
     }
 
     /// - Parameter asked: what `fetched` answers. The replica may have moved on since, by another answer or
     ///   an election: then the next request tells the leader.
-    private func take(
+    private func handleFetchedPartition(
         _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
         _ now: Duration
     ) {

@@ -370,8 +370,10 @@ public final class ReplicaManager {
     }
 
     /// A leader has answered a fetch.
-    public func take(_ response: ReplicaFetchResponse, to request: ReplicaFetchRequest, now: Duration) {
-        fetchers.first { $0.leader == request.leader }?.take(response, to: request, now)
+    public func handleFetchResponse(
+        _ response: ReplicaFetchResponse, to request: ReplicaFetchRequest, now: Duration
+    ) {
+        fetchers.first { $0.leader == request.leader }?.handleResponse(response, to: request, now)
     }
 
     /// A fetch could not be sent, or will not be answered.

@@ -64,7 +64,7 @@ public final class BufferPool: Sendable {
     // MARK: Taking and giving back
 
     /// - Returns: a buffer of at least `byteCount` bytes; nil when the pool's limit does not allow it now.
-    public func take(byteCount: Int) -> IOBuffer? {
+    public func acquire(byteCount: Int) -> IOBuffer? {
         let (number, classByteCount) = Self.sizeClass(for: byteCount)
         let (before, _) = usedBytes.add(classByteCount, ordering: .relaxed)
         if before + classByteCount > limitByteCount {
@@ -74,7 +74,7 @@ public final class BufferPool: Sendable {
         return buffer(number, classByteCount)
     }
 
-    /// As `take`, also beyond the limit.
+    /// As `acquire`, also beyond the limit.
     public func takeAlways(byteCount: Int) -> IOBuffer {
         let (number, classByteCount) = Self.sizeClass(for: byteCount)
         usedBytes.add(classByteCount, ordering: .relaxed)
@@ -97,7 +97,7 @@ public final class BufferPool: Sendable {
         let pointer: UnsafeMutableRawPointer
     }
 
-    /// Whether `take` would find room, if nobody else takes any.
+    /// Whether `acquire` would find room, if nobody else takes any.
     public func canTake(byteCount: Int) -> Bool {
         usedBytes.load(ordering: .sequentiallyConsistent) + Self.sizeClass(for: byteCount).byteCount
             <= limitByteCount
@@ -118,7 +118,7 @@ public final class BufferPool: Sendable {
     }
 
     /// Asks to be called once, on whatever thread it happens, when memory comes back. Ask first and then try
-    /// `take` again: what came back in between is not told.
+    /// `acquire` again: what came back in between is not told.
     public func whenMemoryReturns(_ call: @escaping @Sendable () -> Void) {
         state.withLock { $0.onRelease.append(call) }
         isWaitedFor.store(true, ordering: .sequentiallyConsistent)

@@ -68,7 +68,7 @@ public enum JSONValue: Equatable, Sendable {
         }
 
         /// Passes over `byte`, after white space, if it is next.
-        private mutating func take(_ byte: UInt8) -> Bool {
+        private mutating func consumeByte(_ byte: UInt8) -> Bool {
             skipSpace()
             guard next == byte else { return false }
             position += 1
@@ -134,29 +134,29 @@ public enum JSONValue: Equatable, Sendable {
         private mutating func object(depth: Int) -> JSONValue? {
             position += 1
             var fields: NameDictionary<JSONValue> = [:]
-            if take(UInt8(ascii: "}")) { return .object(fields) }
+            if consumeByte(UInt8(ascii: "}")) { return .object(fields) }
             repeat {
                 skipSpace()
-                guard next == UInt8(ascii: "\""), let key = string(), take(UInt8(ascii: ":")),
+                guard next == UInt8(ascii: "\""), let key = string(), consumeByte(UInt8(ascii: ":")),
                     let value = value(depth: depth + 1)
                 else { return nil }
                 if fields.updateValue(value, forKey: key) != nil {
                     repeatedKey = key
                     return nil
                 }
-            } while take(UInt8(ascii: ","))
-            return take(UInt8(ascii: "}")) ? .object(fields) : nil
+            } while consumeByte(UInt8(ascii: ","))
+            return consumeByte(UInt8(ascii: "}")) ? .object(fields) : nil
         }
 
         private mutating func array(depth: Int) -> JSONValue? {
             position += 1
             var values: [JSONValue] = []
-            if take(UInt8(ascii: "]")) { return .array(values) }
+            if consumeByte(UInt8(ascii: "]")) { return .array(values) }
             repeat {
                 guard let value = value(depth: depth + 1) else { return nil }
                 values.append(value)
-            } while take(UInt8(ascii: ","))
-            return take(UInt8(ascii: "]")) ? .array(values) : nil
+            } while consumeByte(UInt8(ascii: ","))
+            return consumeByte(UInt8(ascii: "]")) ? .array(values) : nil
         }
 
         private mutating func string() -> String? {

@@ -122,7 +122,7 @@ extension Connection {
             dispatch(BufferSlice(slice.buffer, range))
             return true
         case .partial(let position, let byteCount):
-            guard let own = lane.requestMemory.take(byteCount: byteCount) else {
+            guard let own = lane.requestMemory.acquire(byteCount: byteCount) else {
                 unread = position < end ? BufferSlice(slice.buffer, position..<end) : nil
                 starve(byteCount)
                 return false
@@ -262,7 +262,7 @@ extension Connection {
     }
 
     private func takeHTTP(_ slice: BufferSlice) {
-        if closesWhenSent == nil, http.take(slice) {
+        if closesWhenSent == nil, http.consumeBytes(slice) {
             closesWhenSent = .http
             enqueueRaw(HTTPHead.answer)
         }
@@ -310,7 +310,7 @@ extension Connection: ChannelHandler {
         lane.counters.bytesIn.add(ownByteCount + (shared?.byteCount ?? 0))
         if phase == .http {
             guard let shared else { return }
-            if let relay { relay.take(shared) } else { takeHTTP(shared) }
+            if let relay { relay.forwardBytes(shared) } else { takeHTTP(shared) }
             return
         }
         partialByteCount += ownByteCount

@@ -101,7 +101,7 @@ extension Connection {
             enqueueCopy(only.bytes)
             return
         }
-        let length = lane.arena.take(Self.lengthByteCount)
+        let length = lane.arena.allocateSlice(Self.lengthByteCount)
         length.buffer.storeBigEndian(UInt32(payload.byteCount), at: length.range.lowerBound)
         append(.bytes(length))
         if let first = payload.first { append(first) }
@@ -115,7 +115,7 @@ extension Connection {
 
     /// Queues a frame with a copy of `bytes`.
     private func enqueueCopy(_ bytes: RawSpan) {
-        let slice = lane.arena.take(Self.lengthByteCount + bytes.byteCount)
+        let slice = lane.arena.allocateSlice(Self.lengthByteCount + bytes.byteCount)
         let start = slice.range.lowerBound
         slice.buffer.storeBigEndian(UInt32(bytes.byteCount), at: start)
         slice.buffer.copy(bytes, to: start + Self.lengthByteCount)
@@ -241,7 +241,7 @@ extension Connection {
         case .bytes(let slice): return slice
         case .file(let region):
             if region.byteCount > OutboundArena.largestByteCount { return nil }
-            let room = lane.arena.take(region.byteCount)
+            let room = lane.arena.allocateSlice(region.byteCount)
             // If the read fails or is short, leave the region to `sendFile`, which reports the error.
             let count = try? region.file.read(into: room.buffer, room.range, at: region.position)
             if count != region.byteCount { return nil }
@@ -259,7 +259,7 @@ extension Connection {
             if Socket.canSend(region.file) { return outcome }
         }
         // Fall back to read and send: sendfile has refused the file, or the file is on a simulated disk.
-        let room = lane.arena.take(min(byteCount, OutboundArena.largestByteCount))
+        let room = lane.arena.allocateSlice(min(byteCount, OutboundArena.largestByteCount))
         do {
             let count = try region.file.read(into: room.buffer, room.range, at: position)
             if count == 0 { return .ended }

@@ -86,7 +86,7 @@ public final class ConnectionLimits: Sendable {
                 {
                     state.arrivalsByHost.removeAll()
                 }
-                let isTaken = state.arrivalsByHost[host, default: ArrivalRate()].take(rate, now: now)
+                let isTaken = state.arrivalsByHost[host, default: ArrivalRate()].acquirePermit(rate, now: now)
                 if !isTaken { return .tooFastFromAddress }
             }
             if isInTotal, state.total >= state.settings.total,
@@ -108,7 +108,7 @@ public final class ConnectionLimits: Sendable {
         state.withLock { state in
             guard let rate = state.settings.rate, !state.settings.isExemptFromNodeLimits(host, at: listener)
             else { return 0 }
-            _ = state.arrivals.take(rate, now: now)
+            _ = state.arrivals.acquirePermit(rate, now: now)
             return state.arrivals.wait(rate, now: now)
         }
     }
@@ -133,7 +133,7 @@ struct ArrivalRate: Sendable {
 
     /// Takes a token for one new connection.
     /// - Returns: false if the bucket has no token.
-    mutating func take(_ perSecond: Double, now: UInt64) -> Bool {
+    mutating func acquirePermit(_ perSecond: Double, now: UInt64) -> Bool {
         refill(perSecond, now: now)
         guard let known = left, known >= 1 else { return false }
         left = known - 1

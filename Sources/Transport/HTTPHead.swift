@@ -13,7 +13,7 @@ struct HTTPHead {
 
     /// Scans the next bytes of the request.
     /// - Returns: whether the head has ended or has reached `byteLimit`.
-    mutating func take(_ slice: BufferSlice) -> Bool {
+    mutating func consumeBytes(_ slice: BufferSlice) -> Bool {
         var position = slice.range.lowerBound
         while position < slice.range.upperBound {
             let byte = slice.buffer.byte(at: position)

@@ -47,7 +47,7 @@ final class HTTPRelay: ChannelHandler {
     // MARK: To the HTTP server
 
     /// Writes decrypted bytes to the HTTP server. Receives more from the client once all are written.
-    func take(_ slice: BufferSlice) {
+    func forwardBytes(_ slice: BufferSlice) {
         guard let inner else { return }
         switch inner.sendNow([slice], skip: 0, moreFollows: false) {
         case .moved(let count) where count == slice.byteCount: connection?.receiveHTTP()
@@ -68,7 +68,7 @@ final class HTTPRelay: ChannelHandler {
     func channelWritable() {
         guard let slice = rest else { return }
         rest = nil
-        take(slice)
+        forwardBytes(slice)
     }
 
     // MARK: To the peer

@@ -228,7 +228,7 @@ public final class Lane: @unchecked Sendable {
 
     /// Allocates `byteCount` bytes for a response, which the caller must fill right away. This is cheap,
     /// because small responses share a buffer.
-    public func outboundRoom(byteCount: Int) -> BufferSlice { arena.take(byteCount) }
+    public func outboundRoom(byteCount: Int) -> BufferSlice { arena.allocateSlice(byteCount) }
 
     /// Calls `body` in every turn in which `descriptor` is readable (level-triggered), so `body` must drain
     /// it. The descriptor must stay open as long as the lane exists.

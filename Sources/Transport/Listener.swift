@@ -89,9 +89,9 @@ public final class Listener: @unchecked Sendable {
     /// Adds an in-process connection, as if it had been accepted on the listener's port.
     /// - Returns: false if the lanes have stopped.
     @discardableResult
-    public func take(_ socket: Socket) -> Bool {
+    public func acceptConnection(_ socket: Socket) -> Bool {
         let acceptor = self.acceptor
-        return acceptor.lane.submit { acceptor.take(socket) }
+        return acceptor.lane.submit { acceptor.acceptConnection(socket) }
     }
 
     /// Closes the listening socket. Existing connections stay open.
@@ -157,11 +157,11 @@ private final class Acceptor: AcceptHandler, @unchecked Sendable {
             let milliseconds = wait.millisecondsRoundedUp
             lane.schedule(afterMilliseconds: milliseconds) { [weak self] in self?.start() }
         }
-        take(socket)
+        acceptConnection(socket)
     }
 
     /// Assigns a new connection to a lane, or refuses it if a connection limit is reached.
-    func take(_ socket: Socket) {
+    func acceptConnection(_ socket: Socket) {
         let host = socket.socketAddress.host
         // Connections within the process serve HTTP, which has its own limit. In the total they would let
         // REST clients keep health probes out.

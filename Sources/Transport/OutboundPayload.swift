@@ -99,7 +99,7 @@ struct OutboundArena {
     var isShort: Bool { pool.usedByteCount > pool.limitByteCount }
 
     /// Allocates `byteCount` bytes, which the caller must fill right away.
-    mutating func take(_ byteCount: Int) -> BufferSlice {
+    mutating func allocateSlice(_ byteCount: Int) -> BufferSlice {
         if byteCount > Self.largestByteCount { return BufferSlice(fresh(byteCount), 0..<byteCount) }
         if filled > 0 && isKnownUniquelyReferenced(&current) { filled = 0 }
         if let current, current.byteCount - filled >= byteCount {

@@ -73,15 +73,15 @@ struct CompactJSON {
         while let byte = next, byte == 0x20 || (0x09...0x0A).contains(byte) || byte == 0x0D { position += 1 }
     }
 
-    private mutating func take(_ character: Unicode.Scalar) -> Bool {
+    private mutating func copyCharacter(_ character: Unicode.Scalar) -> Bool {
         guard next == UInt8(ascii: character) else { return false }
         output.append(UInt8(ascii: character))
         position += 1
         return true
     }
 
-    private mutating func take(word: String) -> Bool {
-        for scalar in word.unicodeScalars where !take(scalar) { return false }
+    private mutating func accept(word: String) -> Bool {
+        for scalar in word.unicodeScalars where !copyCharacter(scalar) { return false }
         return true
     }
 
@@ -93,9 +93,9 @@ struct CompactJSON {
         case UInt8(ascii: "{"): return members(closing: "}", depth: depth, named: true)
         case UInt8(ascii: "["): return members(closing: "]", depth: depth, named: false)
         case UInt8(ascii: "\""): return string()
-        case UInt8(ascii: "t"): return take(word: "true")
-        case UInt8(ascii: "f"): return take(word: "false")
-        case UInt8(ascii: "n"): return take(word: "null")
+        case UInt8(ascii: "t"): return accept(word: "true")
+        case UInt8(ascii: "f"): return accept(word: "false")
+        case UInt8(ascii: "n"): return accept(word: "null")
         default: return number()
         }
     }
@@ -104,23 +104,23 @@ struct CompactJSON {
         output.append(bytes[position])
         position += 1
         skipSpace()
-        if take(closing) { return true }
+        if copyCharacter(closing) { return true }
         while true {
             if named {
                 skipSpace()
                 guard string() else { return false }
                 skipSpace()
-                guard take(":") else { return false }
+                guard copyCharacter(":") else { return false }
             }
             guard value(depth: depth + 1) else { return false }
             skipSpace()
-            if take(closing) { return true }
-            guard take(",") else { return false }
+            if copyCharacter(closing) { return true }
+            guard copyCharacter(",") else { return false }
         }
     }
 
     private mutating func string() -> Bool {
-        guard take("\"") else { return false }
+        guard copyCharacter("\"") else { return false }
         while let byte = next {
             if byte < 0x20 { return false }
             position += 1
@@ -149,13 +149,13 @@ struct CompactJSON {
     }
 
     private mutating func number() -> Bool {
-        _ = take("-")
-        if !take("0") {
+        _ = copyCharacter("-")
+        if !copyCharacter("0") {
             guard digits() else { return false }
         }
-        if take("."), !digits() { return false }
-        if take("e") || take("E") {
-            if !take("+") { _ = take("-") }
+        if copyCharacter("."), !digits() { return false }
+        if copyCharacter("e") || copyCharacter("E") {
+            if !copyCharacter("+") { _ = copyCharacter("-") }
             return digits()
         }
         return true

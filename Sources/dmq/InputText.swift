@@ -18,7 +18,7 @@ struct InputText {
 
     /// Takes the next bytes of the input.
     /// - Parameter write: gets the text in them.
-    mutating func take(_ bytes: RawSpan, _ write: (RawSpan) -> Void) {
+    mutating func decodeBytes(_ bytes: RawSpan, _ write: (RawSpan) -> Void) {
         switch state {
         case .unchanged: write(bytes)
         case .utf16(var decoder):

@@ -83,7 +83,7 @@ final class ProduceRun {
             let count = try input.read(into: chunk, 0..<chunk.byteCount)
             if count == 0 { break }
             let chunk = self.chunk
-            text.take(chunk.bytes(0..<count)) { splitter.append($0) }
+            text.decodeBytes(chunk.bytes(0..<count)) { splitter.append($0) }
             try await enqueueComplete()
             if splitter.unfinishedByteCount > maximumRecordByteCount { try await refuseLongRecord() }
             // A person who types wants each line to be sent at once.

@@ -46,7 +46,7 @@ struct AuthenticationTests {
         case .exchangingFrames: begin(0)
         case .authenticated:
             begin(1)
-            _ = try machine.take(Array("\0alice\0wonder".utf8), now: 0)
+            _ = try machine.evaluateToken(Array("\0alice\0wonder".utf8), now: 0)
         case .ended: machine.end()
         }
         #expect(machine.phase == phase)
@@ -83,18 +83,19 @@ struct AuthenticationTests {
             }
         }
         #expect(begin(now: 0))
-        #expect(try machine.take(Array("\0alice\0wonder".utf8), now: 0).milliseconds == 10_000)
+        #expect(try machine.evaluateToken(Array("\0alice\0wonder".utf8), now: 0).milliseconds == 10_000)
         #expect(machine.mustWatchSession)
         #expect(machine.reaction(to: .other, now: 9 * second) == .serve)
         #expect(machine.reaction(to: .other, now: 10 * second) == .close)
         #expect(machine.reaction(to: .handshake, now: 10 * second) == .begin)
         #expect(begin(now: 10 * second))
-        #expect(try machine.take(Array("\0alice\0wonder".utf8), now: 10 * second).milliseconds == 10_000)
+        #expect(
+            try machine.evaluateToken(Array("\0alice\0wonder".utf8), now: 10 * second).milliseconds == 10_000)
         #expect(machine.reaction(to: .other, now: 19 * second) == .serve)
         #expect(machine.reaction(to: .handshake, now: 10 * second + second / 2) == .serve)
         #expect(begin(now: 12 * second))
         do throws(SaslFailure) {
-            _ = try machine.take(Array("\0bob\0builder".utf8), now: 12 * second)
+            _ = try machine.evaluateToken(Array("\0bob\0builder".utf8), now: 12 * second)
             Issue.record("another user has taken over the session")
         } catch {
             #expect(
@@ -335,7 +336,7 @@ struct AuthenticationTests {
                 UserScramCredentialRecord(
                     name: "a", mechanism: 1, salt: [UInt8](repeating: 1, count: 20), storedKey: [1],
                     serverKey: [2], iterations: 8192)))
-        users.take(ScramUsers.Startup(credentials: image.credentials, endOffset: Offset(1)))
+        users.setStartup(ScramUsers.Startup(credentials: image.credentials, endOffset: Offset(1)))
         guard case .found(let known) = users.lookUp("a", .sha256, fixture.core),
             case .decoy(let first) = users.lookUp("b", .sha256, fixture.core),
             case .decoy(let second) = users.lookUp("b", .sha256, fixture.core),

@@ -10,7 +10,7 @@ import Testing
     private final class Subscriber {
         var changes: [String] = []
 
-        func take(_ change: MetadataChange) {
+        func recordChange(_ change: MetadataChange) {
             switch change {
             case .records(let records, let offset):
                 self.changes.append("\(records.count) records to \(offset)")
@@ -31,7 +31,7 @@ import Testing
     @Test("Every lane gets the same changes in the same order, and metadata only after the start")
     func order() {
         let lanes = [Subscriber(), Subscriber()]
-        let feed = MetadataFeed(lanes.map { lane in { lane.take($0) } })
+        let feed = MetadataFeed(lanes.map { lane in { lane.recordChange($0) } })
         feed.publish(QuorumState(leaderID: 3))
         feed.publish(update(to: 5))
         feed.start(MetadataImage(), upTo: Offset(5), since: MetadataImage())

@@ -140,15 +140,19 @@ struct MetricsTests {
     func topicNumbers() {
         let numbers = TopicNumbers()
         func id(_ number: Int) -> TopicID { TopicID(UniqueID(high: 1, low: UInt64(number))) }
-        for number in 1...TopicNumbers.limit { #expect(numbers.take(id(number), "t\(number)") == number) }
-        #expect(numbers.take(id(0), "late") == TopicNumbers.others)
-        #expect(numbers.take(id(7), "t7") == 7, "another lane")
+        for number in 1...TopicNumbers.limit {
+            #expect(numbers.acquireNumber(id(number), "t\(number)") == number)
+        }
+        #expect(numbers.acquireNumber(id(0), "late") == TopicNumbers.others)
+        #expect(numbers.acquireNumber(id(7), "t7") == 7, "another lane")
         numbers.giveBack(id(7))
-        #expect(numbers.take(id(5_000), "x") == TopicNumbers.others && numbers.names[7] == "t7")
+        #expect(numbers.acquireNumber(id(5_000), "x") == TopicNumbers.others && numbers.names[7] == "t7")
         numbers.giveBack(id(7))
         #expect(numbers.names[7] == nil)
-        #expect(numbers.take(id(6_000), "new") == 7)
-        #expect(numbers.take(id(0), "late") == TopicNumbers.others, "it keeps the number that it was given")
+        #expect(numbers.acquireNumber(id(6_000), "new") == 7)
+        #expect(
+            numbers.acquireNumber(id(0), "late") == TopicNumbers.others,
+            "it keeps the number that it was given")
     }
 
     @Test("the clock is read for a response in the turn of its request, and now and then for requests")

@@ -102,13 +102,13 @@ struct MutationQuotaTests {
         quotas.update(image.clientQuotas)
         let quota = try #require(quotas.quota(of: x))
         #expect(quotas.allowance(quota, now: 0).tokens == 24)
-        #expect(quotas.take(20, of: quota, now: 0) == 0)
+        #expect(quotas.chargePartitions(20, of: quota, now: 0) == 0)
         #expect(quotas.allowance(quota, now: 1_000_000_000).tokens == 7)
-        #expect(quotas.take(10, of: quota, now: 1_000_000_000) == 1_000)
+        #expect(quotas.chargePartitions(10, of: quota, now: 1_000_000_000) == 1_000)
         #expect(quotas.allowance(quota, now: 60_000_000_000).tokens == 24)
         // One of another client is another.
         let other = try #require(quotas.quota(of: y))
         #expect(quotas.allowance(other, now: 1_000_000_000).tokens == 24)
-        #expect(quotas.take(Int(Int32.max), of: quota, now: 60_000_000_000) == 86_400_000)
+        #expect(quotas.chargePartitions(Int(Int32.max), of: quota, now: 60_000_000_000) == 86_400_000)
     }
 }

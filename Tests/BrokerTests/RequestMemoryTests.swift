@@ -90,10 +90,10 @@ struct RequestMemoryTests {
         spares.keep(first, byteCount: 60)
         spares.keep(Object(), byteCount: 41)
         spares.keep(second, byteCount: 40)
-        let taken = [spares.take(), spares.take(), spares.take()]
+        let taken = [spares.popLast(), spares.popLast(), spares.popLast()]
         #expect(taken[0] === second && taken[1] === first && taken[2] === nil)
         spares.keep(first, byteCount: 100)
-        let again = spares.take()
+        let again = spares.popLast()
         #expect(again === first)
     }
 }

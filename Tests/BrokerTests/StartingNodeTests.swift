@@ -44,8 +44,8 @@ struct StartingNodeTests {
         let fixture = try LaneFixture([("process.roles", "controller")])
         let port = try fixture.listen()
         #expect(throws: (any Error).self) { try listed(try BrokerClient(port: port), fixture) }
-        fixture.broker?.take(.image(try image(fenced: []), upTo: Offset(9)))
-        fixture.broker?.take(.quorum(QuorumState(hasCaughtUp: true)))
+        fixture.broker?.applyMetadataChange(.image(try image(fenced: []), upTo: Offset(9)))
+        fixture.broker?.applyMetadataChange(.quorum(QuorumState(hasCaughtUp: true)))
         #expect(try listed(try BrokerClient(port: port), fixture) == [1, 2, 3, 4])
     }
 }

@@ -22,7 +22,7 @@ import Testing
                 let outcomes = GatheredAnswers<TopicWriter.Outcome>(count: sizes.count, done)
                 for (number, size) in sizes.enumerated() {
                     writer.append(value: [UInt8](repeating: 7, count: size), to: partition) {
-                        outcomes.take($0, number)
+                        outcomes.recordAnswer($0, number)
                     }
                 }
             }

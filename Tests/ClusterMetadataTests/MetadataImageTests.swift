@@ -223,17 +223,17 @@ struct MetadataImageTests {
     func transactions() {
         var transaction = MetadataTransaction()
         let record = MetadataRecord.noOperation(NoOpRecord())
-        #expect(transaction.take(record) == [record])
-        #expect(transaction.take(.beginTransaction(BeginTransactionRecord(name: "x"))).isEmpty)
+        #expect(transaction.acceptRecord(record) == [record])
+        #expect(transaction.acceptRecord(.beginTransaction(BeginTransactionRecord(name: "x"))).isEmpty)
         #expect(transaction.isOpen)
-        #expect(transaction.take(record).isEmpty)
-        #expect(transaction.take(record).isEmpty)
-        #expect(transaction.take(.endTransaction(EndTransactionRecord())) == [record, record])
+        #expect(transaction.acceptRecord(record).isEmpty)
+        #expect(transaction.acceptRecord(record).isEmpty)
+        #expect(transaction.acceptRecord(.endTransaction(EndTransactionRecord())) == [record, record])
         #expect(!transaction.isOpen)
-        _ = transaction.take(.beginTransaction(BeginTransactionRecord()))
-        _ = transaction.take(record)
-        #expect(transaction.take(.abortTransaction(AbortTransactionRecord())).isEmpty)
-        #expect(transaction.take(record) == [record])
+        _ = transaction.acceptRecord(.beginTransaction(BeginTransactionRecord()))
+        _ = transaction.acceptRecord(record)
+        #expect(transaction.acceptRecord(.abortTransaction(AbortTransactionRecord())).isEmpty)
+        #expect(transaction.acceptRecord(record) == [record])
     }
 
     @Test("quotas are found by filters as KIP-546 has them")
@@ -276,7 +276,7 @@ func snapshot(_ bytes: [UInt8]) throws -> (MetadataImage, Timestamp) {
         let rest = bytes.span.bytes.extracting(position..<bytes.count)
         let header = try RecordBatchHeader(parsing: rest)
         guard header.byteCount <= rest.byteCount else { throw MetadataSnapshotError.missingFooter }
-        try reader.take(rest.extracting(0..<header.byteCount), header: header)
+        try reader.readBatch(rest.extracting(0..<header.byteCount), header: header)
         position += header.byteCount
     }
     return try reader.finish()

@@ -147,7 +147,7 @@ struct GoldenMetadataTests {
         var transaction = MetadataTransaction()
         for (entry, _) in try entries("__cluster_metadata-0/00000000000000000000.log").entries {
             guard case .record(let record) = entry else { continue }
-            for record in transaction.take(record) { try image.apply(record) }
+            for record in transaction.acceptRecord(record) { try image.apply(record) }
         }
         return image
     }

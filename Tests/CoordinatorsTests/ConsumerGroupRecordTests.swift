@@ -89,7 +89,7 @@ extension GroupRecordTests {
             }
             #expect((value.classicMemberMetadata != nil) == isEmpty)
             var member = ConsumerMember(id: "m")
-            member.take(value)
+            member.applyMetadata(value)
             #expect(member.classic == nil && member.instanceID == "i")
         }
     }

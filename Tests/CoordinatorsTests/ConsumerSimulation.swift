@@ -86,7 +86,7 @@ final class ConsumerSimulation: VirtualTimeSimulation {
             serve(client, life, id, request, isStray)
         case .response(let client, let life, let id, let response):
             guard clients[client].life == life, clients[client].pending?.id == id else { return }
-            if clients[client].take(response, now.monotonicMilliseconds, &time.random, topics) {
+            if clients[client].handleResponse(response, now.monotonicMilliseconds, &time.random, topics) {
                 assignmentCount += 1
             }
             guard clients[client].isAlive, clients[client].isHasty,

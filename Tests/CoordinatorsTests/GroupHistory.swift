@@ -90,14 +90,14 @@ struct GroupHistory {
                 fetchCount += 1
             }
         case (.sync(let request), .sync(let answer)) where answer.errorCode == .none:
-            take(request, answer)
+            recordSync(request, answer)
         default: break
         }
     }
 
     /// All members of a generation go by the work of one leader, through crashes too, and no two of them have
     /// the same partition.
-    private mutating func take(_ request: SyncGroupRequest, _ answer: SyncGroupResponse) {
+    private mutating func recordSync(_ request: SyncGroupRequest, _ answer: SyncGroupResponse) {
         guard let (nonce, partitions) = SimulatedMember.read(answer.assignment) else {
             Issue.record("a member without an assignment")
             return

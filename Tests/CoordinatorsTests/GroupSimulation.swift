@@ -75,7 +75,7 @@ final class GroupSimulation: VirtualTimeSimulation {
         case .request(let member, let life, let id, let request):
             serve(member, life, id, request)
         case .response(let member, let life, let id, let response):
-            if members[member].life == life { take(response, id, member) }
+            if members[member].life == life { handleResponse(response, id, member) }
         case .commit(let count, let epoch):
             if epoch == self.epoch && count > log.committedCount {
                 log.commit(count)
@@ -216,7 +216,7 @@ final class GroupSimulation: VirtualTimeSimulation {
         }
     }
 
-    private func take(_ response: GroupResponse, _ id: Int, _ number: Int) {
+    private func handleResponse(_ response: GroupResponse, _ id: Int, _ number: Int) {
         guard members[number].isAlive, members[number].pending?.id == id else { return }
         members[number].pending = nil
         switch response {

@@ -37,7 +37,7 @@ private struct HastyConsumer {
     }
 
     /// - Returns: false when the step is not possible now.
-    mutating func take(_ step: Step) -> Bool {
+    mutating func performStep(_ step: Step) -> Bool {
         switch step {
         case .program:
             if program.isEmpty { return false }
@@ -107,7 +107,7 @@ struct HeartbeatOrderTests {
     ) throws {
         let node = try GroupNode(GroupSettings(), topics: ["topic": 3])
         var consumer = HastyConsumer(node, staysSteady: staysSteady)
-        for step in steps where !consumer.take(step) { return }
+        for step in steps where !consumer.performStep(step) { return }
         if steps.count == count { return body(consumer) }
         for step in HastyConsumer.Step.allCases {
             try explore(steps + [step], count, staysSteady: staysSteady, body)
@@ -121,7 +121,7 @@ struct HeartbeatOrderTests {
         try explore([], 11, staysSteady: staysSteady) { consumer in
             var consumer = consumer
             orders += 1
-            for _ in 0..<20 { for step in HastyConsumer.Step.allCases { _ = consumer.take(step) } }
+            for _ in 0..<20 { for step in HastyConsumer.Step.allCases { _ = consumer.performStep(step) } }
             if consumer.owned.count != 3 {
                 failures.insert("\(consumer.fatalError, default: "no partitions")")
             }

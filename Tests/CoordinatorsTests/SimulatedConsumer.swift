@@ -145,7 +145,7 @@ struct SimulatedConsumer {
     // MARK: Answers
 
     /// - Returns: whether it was given something.
-    mutating func take(
+    mutating func handleResponse(
         _ response: GroupResponse, _ now: Int64, _ random: inout SeededGenerator, _ topics: TableOfTopics
     ) -> Bool {
         guard isAlive, let sent = pending?.since else { return false }

@@ -148,7 +148,7 @@ extension TransactionSimulation {
 
     // MARK: Answers
 
-    func take(_ response: TransactionResponse, _ call: Int, _ number: Int) {
+    func handleResponse(_ response: TransactionResponse, _ call: Int, _ number: Int) {
         guard producers[number].call == call, producers[number].isWaiting else { return }
         producers[number].isWaiting = false
         switch (response, producers[number].phase) {

@@ -88,15 +88,15 @@ struct ConsumerClient {
         -> ErrorCode
     {
         (epoch, owned) = (0, PartitionSet())
-        return try take(node.ask(.enter(id, instance: instance, topics: topics, pattern: pattern)))
+        return try handleReply(node.ask(.enter(id, instance: instance, topics: topics, pattern: pattern)))
     }
 
     @discardableResult
     mutating func beat(_ node: GroupNode, topics: [String]? = nil) throws -> ErrorCode {
-        try take(node.ask(.beat(id, epoch, instance: instance, owned: owned, topics: topics)))
+        try handleReply(node.ask(.beat(id, epoch, instance: instance, owned: owned, topics: topics)))
     }
 
-    private mutating func take(_ reply: Reply) throws -> ErrorCode {
+    private mutating func handleReply(_ reply: Reply) throws -> ErrorCode {
         let answer = try #require(reply.beat)
         guard answer.errorCode == .none else { return answer.errorCode }
         epoch = answer.memberEpoch

@@ -219,7 +219,7 @@ final class TransactionSimulation: VirtualTimeSimulation {
         case .confirmation(let number, let call, let partition, let batch, let verification, let code):
             if code != .none { return respond(number, call, .partitions([code])) }
             write(number, call, partition, batch, .verified(by: verification))
-        case .response(let number, let call, let response): take(response, call, number)
+        case .response(let number, let call, let response): handleResponse(response, call, number)
         case .marker(let life, let order, let partition): mark(order, partition, life)
         case .marked(let life, let order, let partition):
             if happens(1, in: 8) { return send(order, partition, life) }

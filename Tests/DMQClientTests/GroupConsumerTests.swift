@@ -29,7 +29,7 @@ struct GroupConsumerTests {
         var rebalances: [Rebalance] = []
         var assigned: Set<TopicPartition> = []
 
-        mutating func take(_ rebalance: Rebalance) {
+        mutating func recordRebalance(_ rebalance: Rebalance) {
             rebalances.append(rebalance)
             switch rebalance {
             case .assigned(let partitions): assigned.formUnion(partitions)
@@ -55,7 +55,7 @@ struct GroupConsumerTests {
         _ number: Int = 0
     ) -> Task<Void, any Error> {
         var configuration = configuration
-        configuration.rebalanced = { _, rebalance in seen.update { $0[number].take(rebalance) } }
+        configuration.rebalanced = { _, rebalance in seen.update { $0[number].recordRebalance(rebalance) } }
         return Task { [configuration] in
             try await client.withGroupConsumer(configuration) { consumer in
                 for try await record in consumer.records {
@@ -115,7 +115,7 @@ struct GroupConsumerTests {
             var configuration = kind.configuration(group, topic)
             // Time enough for the second reading, whatever else the machine does.
             configuration.pollMilliseconds = 2_000
-            configuration.rebalanced = { _, rebalance in seen.update { $0[0].take(rebalance) } }
+            configuration.rebalanced = { _, rebalance in seen.update { $0[0].recordRebalance(rebalance) } }
             try await client.withGroupConsumer(configuration) { consumer in
                 for try await record in consumer.records {
                     seen.update { $0[0].values.append(text(record.value)) }

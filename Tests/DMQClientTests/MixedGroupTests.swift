@@ -63,7 +63,7 @@ struct MixedGroupTests {
 
         func add(_ lines: [String]) { update { $0.lines += lines } }
 
-        func take(_ rebalance: Rebalance) {
+        func recordRebalance(_ rebalance: Rebalance) {
             update { state in
                 switch rebalance {
                 case .assigned(let some): state.partitions.formUnion(some)
@@ -121,7 +121,7 @@ struct MixedGroupTests {
         case .cooperative: configuration.assignors = [.cooperativeSticky]
         case .consumer: configuration.groupProtocol = .consumer
         }
-        configuration.rebalanced = { _, rebalance in readings.take(rebalance) }
+        configuration.rebalanced = { _, rebalance in readings.recordRebalance(rebalance) }
         return Task { [configuration] in
             try await client.withGroupConsumer(configuration) { consumer in
                 for try await record in consumer.records {

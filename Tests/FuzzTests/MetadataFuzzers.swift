@@ -105,7 +105,7 @@ private func readSnapshot(_ bytes: [UInt8]) throws -> MetadataImage {
         let rest = bytes.span.bytes.extracting(position..<bytes.count)
         let header = try RecordBatchHeader(parsing: rest)
         guard header.byteCount <= rest.byteCount else { throw MetadataSnapshotError.missingFooter }
-        try reader.take(rest.extracting(0..<header.byteCount), header: header)
+        try reader.readBatch(rest.extracting(0..<header.byteCount), header: header)
         position += header.byteCount
     }
     return try reader.finish().0

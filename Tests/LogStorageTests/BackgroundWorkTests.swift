@@ -127,7 +127,7 @@ struct BackgroundWorkTests {
         busy.node.disk.install(
             DiskFaultPlan([DiskFault([.sync], trigger: .nth(1), effect: .fail(.inputOutput))]))
         round.syncLogs()
-        while busy.manager.take(round) {}
+        while busy.manager.applyRound(round) {}
         #expect(busy.failures.map(\.errno) == [.inputOutput])
     }
 
@@ -230,7 +230,7 @@ private final class OtherThreads {
         }
         guard isRoundSynced else { return interrupt() }
         self.round = nil
-        while busy.manager.take(round) {}
+        while busy.manager.applyRound(round) {}
         try round.writeFiles()
         try busy.manager.finish(round)
     }

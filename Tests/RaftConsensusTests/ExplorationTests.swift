@@ -28,7 +28,7 @@ struct Exploration {
             }
             var next = way[last].state
             do {
-                guard try next.take(step) else { continue }
+                guard try next.performStep(step) else { continue }
             } catch {
                 violation = error as? Violation ?? Violation("\(error)")
                 return

@@ -112,7 +112,7 @@ struct ExploredQuorum {
 
     /// Makes a step.
     /// - Returns: false when it cannot be made.
-    mutating func take(_ step: Step) throws -> Bool {
+    mutating func performStep(_ step: Step) throws -> Bool {
         defer { forgetRepetitions() }
         switch step {
         case .deliver(let place):

@@ -76,7 +76,7 @@ private final class Node {
             fixture.settle()
             for request in fixture.manager.takeEffects(now: .zero).fetches {
                 let answers = try request.partitions.map { try source.answer($0, of: self) }
-                fixture.manager.take(
+                fixture.manager.handleFetchResponse(
                     ReplicaFetchResponse(sessionID: 0, partitions: answers), to: request, now: .zero)
             }
         }

@@ -55,7 +55,7 @@ private final class FollowerFixture {
         _ request: ReplicaFetchRequest, _ result: FetchedPartition.Result,
         _ partition: TopicPartition = FollowerFixture.partition, highWatermark: Int64 = 0, logStart: Int64 = 0
     ) {
-        fixture.manager.take(
+        fixture.manager.handleFetchResponse(
             ReplicaFetchResponse(
                 sessionID: request.kind == .poll ? 7 : 0,
                 partitions: [
@@ -376,7 +376,7 @@ struct ReplicaFetcherTests {
         #expect(poll.sessionEpoch == 0 && poll.partitions.map(\.fetchOffset) == [.zero])
         follower.answer(poll, .records(nil))
         poll = try follower.poll()
-        follower.fixture.manager.take(
+        follower.fixture.manager.handleFetchResponse(
             ReplicaFetchResponse(sessionID: 0, isSessionLost: true, partitions: []), to: poll,
             now: follower.now)
         #expect(try follower.poll().partitions.count == 1)

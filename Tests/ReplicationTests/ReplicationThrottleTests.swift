@@ -64,7 +64,7 @@ struct ReplicationThrottleTests {
         let first = try #require(requests(at: .seconds(1)).first)
         #expect(first.partitions.count == 2)
         let batch = TestBatches.batch(count: 3, leaderEpoch: 0)
-        fixture.manager.take(
+        fixture.manager.handleFetchResponse(
             ReplicaFetchResponse(
                 sessionID: 7,
                 partitions: [

@@ -48,7 +48,7 @@ final class StableMemory {
 
     init(_ reservations: ReservationCount) {
         self.reservations = reservations
-        base = ReservationPool.take(capacity)
+        base = ReservationPool.acquire(capacity)
         reservations.add(1)
     }
 
@@ -77,7 +77,7 @@ final class StableMemory {
         guard end > capacity else { return }
         invariant(end <= DiskGeometry.maximumFileByteCount, "a simulated file of \(end) bytes")
         invariant(mappings == 0, "a mapped file grows to \(end) bytes, past what is reserved for it")
-        let larger = ReservationPool.take(DiskGeometry.maximumFileByteCount)
+        let larger = ReservationPool.acquire(DiskGeometry.maximumFileByteCount)
         let page = DiskGeometry.pageByteCount
         for number in residentPages(0..<touchedByteCount) {
             memcpy(larger + number * page, base + number * page, page)
@@ -218,11 +218,11 @@ private final class ReservationPool: @unchecked Sendable {
         byteCount == small.byteCount ? small : large
     }
 
-    static func take(_ byteCount: Int) -> UnsafeMutableRawPointer { pool(byteCount).take() }
+    static func acquire(_ byteCount: Int) -> UnsafeMutableRawPointer { pool(byteCount).acquire() }
 
     static func give(_ base: UnsafeMutableRawPointer, _ byteCount: Int) { pool(byteCount).give(base) }
 
-    private func take() -> UnsafeMutableRawPointer {
+    private func acquire() -> UnsafeMutableRawPointer {
         if let pooled = lock.withLock({ free.popLast() }) { return pooled }
         let base = mmap(
             nil, byteCount, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0)

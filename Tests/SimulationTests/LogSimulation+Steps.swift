@@ -189,7 +189,7 @@ extension LogSimulation {
         checkpointRound = step < 4 ? (round, step + 1) : nil
         switch step {
         case 1: round.syncLogs()
-        case 2: while manager.take(round) {}
+        case 2: while manager.applyRound(round) {}
         case 3:
             try round.writeFiles()
             let written = store.directories[0].checkpoints[Self.partition].logStartOffset
@@ -247,6 +247,6 @@ extension LogSimulation {
         possibleBeginning = nil
         listener.lostFrom = nil
         producers.removeAll()
-        take(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, settings: settings))
     }
 }

@@ -98,7 +98,7 @@ final class LogSimulation {
         self.generator = generator
         holdGenerator = SeededGenerator(seed: seed &+ 1)
         try start()
-        take(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, settings: settings))
     }
 
     deinit { if let manager { manager.all.forEach { $0.abandon() } } }
@@ -107,7 +107,7 @@ final class LogSimulation {
 
     var directory: LogDirectory { store.directories[0].directory }
 
-    func take(_ log: PartitionLog) {
+    func adoptLog(_ log: PartitionLog) {
         self.log = log
         log.observer = listener
         census.note(log, "log")
@@ -348,7 +348,7 @@ final class LogSimulation {
             return try create()
         }
         try check(existence != .deleted && recovered.count == 1, "a deleted log came back")
-        take(try manager.adopt(first))
+        adoptLog(try manager.adopt(first))
         let end = log.logEndOffset.rawValue
         if let possibleBeginning, log.logStartOffset.rawValue == end,
             end < durableStart || end > model.endOffset

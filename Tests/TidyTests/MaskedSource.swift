@@ -53,38 +53,38 @@ struct MaskedSource {
                 state = .lineComment
             } else if isNext(Self.slash, Self.star) {
                 state = .blockComment(depth: 1)
-                take(2, as: .comment)
+                consumeBytes(2, as: .comment)
             } else if bytes[position] == Self.quote || bytes[position] == Self.pound {
                 beginString()
             } else {
-                take(1, as: .code)
+                consumeBytes(1, as: .code)
             }
         case .lineComment:
             if bytes[position] == Self.newline { state = .code }
-            take(1, as: .comment)
+            consumeBytes(1, as: .comment)
         case .blockComment(let depth):
             if isNext(Self.star, Self.slash) {
                 state = depth == 1 ? .code : .blockComment(depth: depth - 1)
-                take(2, as: .comment)
+                consumeBytes(2, as: .comment)
             } else if isNext(Self.slash, Self.star) {
                 state = .blockComment(depth: depth + 1)
-                take(2, as: .comment)
+                consumeBytes(2, as: .comment)
             } else {
-                take(1, as: .comment)
+                consumeBytes(1, as: .comment)
             }
         case .string(let ending, let pounds, let isMultiline):
             if bytes[position...].starts(with: ending) {
                 state = .code
-                take(ending.count, as: .code)
+                consumeBytes(ending.count, as: .code)
             } else if bytes[position] == Self.backslash
                 && bytes[(position + 1)...].prefix(pounds).allSatisfy({ $0 == Self.pound })
             {
-                take(2 + pounds, as: .literal)
+                consumeBytes(2 + pounds, as: .literal)
             } else {
                 // A plain string cannot pass a line's end: what seemed one was something else, a regex
                 // perhaps.
                 if !isMultiline && bytes[position] == Self.newline { state = .code }
-                take(1, as: .literal)
+                consumeBytes(1, as: .literal)
             }
         }
     }
@@ -93,20 +93,20 @@ struct MaskedSource {
     private mutating func beginString() {
         let pounds = bytes[position...].prefix { $0 == Self.pound }.count
         let quotes = bytes[(position + pounds)...].prefix(3).prefix { $0 == Self.quote }.count
-        guard quotes > 0 else { return take(pounds, as: .code) }
+        guard quotes > 0 else { return consumeBytes(pounds, as: .code) }
         // Two quotes are an empty string: one opens it, the other closes it.
         let length = quotes == 3 ? 3 : 1
         let ending =
             [UInt8](repeating: Self.quote, count: length) + [UInt8](repeating: Self.pound, count: pounds)
         state = .string(ending: ending, pounds: pounds, isMultiline: quotes == 3)
-        take(pounds + length, as: .code)
+        consumeBytes(pounds + length, as: .code)
     }
 
     private func isNext(_ first: UInt8, _ second: UInt8) -> Bool {
         bytes[position] == first && position + 1 < bytes.count && bytes[position + 1] == second
     }
 
-    private mutating func take(_ count: Int, as part: Part) {
+    private mutating func consumeBytes(_ count: Int, as part: Part) {
         let end = min(position + count, bytes.count)
         for byte in bytes[position..<end] {
             let isNewline = byte == Self.newline

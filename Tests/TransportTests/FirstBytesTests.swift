@@ -134,7 +134,7 @@ struct FirstBytesTests {
         let local = SocketAddress(.ipv4Loopback, port: 9)
         let peer = try SocketAddress(#require(HostAddress("192.0.2.7")), port: 7)
         let ends = try Socket.pair(local: local, peer: peer)
-        server.listener.take(ends.nonBlocking)
+        server.listener.acceptConnection(ends.nonBlocking)
         try server.turn { server.lane.connections.count == 1 }
         let connection = try #require(server.lane.connections.all.first)
         #expect(connection.isWithinProcess)
@@ -153,7 +153,7 @@ struct FirstBytesTests {
         }
         // It counts for its address, which may have only one.
         let second = try Socket.pair(local: local, peer: peer)
-        server.listener.take(second.nonBlocking)
+        server.listener.acceptConnection(second.nonBlocking)
         try server.turn { server.lane.counters.refused(.tooManyFromAddress) == 1 }
         ends.blocking.disconnect()
         try server.turn { server.lane.connections.count == 0 }

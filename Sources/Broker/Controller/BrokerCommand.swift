@@ -71,7 +71,7 @@ extension BrokerHeartbeat: BrokerCommand {
     }
 
     func submit(to host: ControllerHost, completion: @escaping (Result<Outcome, CommandRefusal>) -> Void) {
-        host.take(self, completion: completion)
+        host.handleHeartbeat(self, completion: completion)
     }
 }
 

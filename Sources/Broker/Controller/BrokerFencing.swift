@@ -57,10 +57,10 @@ final class BrokerFencing: TimerHandler {
     /// Finds out whether a broker's process has ended. Called when a connection of its heartbeats was closed.
     func probe(_ brokerID: Int32) {
         guard quorumMember.controller.isActive, !quorumMember.isAlone, brokerID != core.nodeID else { return }
-        take(losses.connectionClosed(by: brokerID, quorumMember.controller.image))
+        performStep(losses.connectionClosed(by: brokerID, quorumMember.controller.image))
     }
 
-    private func take(_ step: BrokerLossCheck.Step?) {
+    private func performStep(_ step: BrokerLossCheck.Step?) {
         switch step {
         case nil: return
         case .fence(let brokerID, let epoch): fence(brokerID, epoch: epoch, "it refuses connections")
@@ -75,7 +75,7 @@ final class BrokerFencing: TimerHandler {
     private func ask(_ brokerID: Int32, epoch: Int64) {
         let end: (BrokerLossCheck.Answer) -> Void = { [weak self] answer in
             guard let self, quorumMember.controller.isActive else { return }
-            take(losses.probeEnded(brokerID, brokerEpoch: epoch, answer))
+            performStep(losses.probeEnded(brokerID, brokerEpoch: epoch, answer))
         }
         guard let peer = core.peer(brokerID) else { return end(.silent) }
         core.peers.send(BrokerProbe(end), to: brokerID, at: peer.address, .probes)

@@ -57,12 +57,12 @@ final class BrokerMembership {
     /// This node's own controller has registered the broker, and there are no other nodes yet.
     func wasRegistered(_ registration: RegisterBroker, epoch: Int64) {
         self.registration = registration
-        take(epoch: epoch)
+        adoptRegistration(epoch: epoch)
     }
 
     /// Writes the epoch down before the broker acts in it. A single node does too: another one may join
     /// before it starts again.
-    private func take(epoch: Int64) {
+    private func adoptRegistration(epoch: Int64) {
         self.epoch = epoch
         core.logs.store.noteRegistration(brokerEpoch: epoch)
     }
@@ -86,7 +86,7 @@ final class BrokerMembership {
             guard let self, state == .registering else { return }
             switch result {
             case .success(let granted):
-                take(epoch: granted.epoch)
+                adoptRegistration(epoch: granted.epoch)
                 state = joined == nil ? .serving : .learning
                 metadataMoved()
                 scheduleHeartbeat()
@@ -154,11 +154,11 @@ final class BrokerMembership {
             guard let self else { return }
             awaitsHeartbeatAnswer = false
             if case .success = result { reportedFailures = Set(failures) }
-            take(result)
+            handleHeartbeatResult(result)
         }
     }
 
-    private func take(_ result: Result<BrokerHeartbeat.Outcome, CommandRefusal>) {
+    private func handleHeartbeatResult(_ result: Result<BrokerHeartbeat.Outcome, CommandRefusal>) {
         switch result {
         case .success(let outcome):
             if state == .leaving, outcome.mayShutDown { return finishLeaving(failure: nil) }

@@ -35,8 +35,8 @@ final class ControllerCall<Command: BrokerCommand> {
 
     func attempt() {
         switch host.route {
-        case .here: command.submit(to: host) { [self] in take($0) }
-        case .unknown: take(.failure(CommandRefusal(.notController, "no controller is known")))
+        case .here: command.submit(to: host) { [self] in completeOrRetry($0) }
+        case .unknown: completeOrRetry(.failure(CommandRefusal(.notController, "no controller is known")))
         case .node(let leader, let address):
             // Created topics must be known to this node when the answer arrives, as for a client's request.
             if Command.Request.apiKey == .createTopics {
@@ -53,12 +53,12 @@ final class ControllerCall<Command: BrokerCommand> {
             milliseconds: Self.answerMilliseconds
         ) { [self] result in
             switch result {
-            case .failure(let error): take(.failure(CommandRefusal(.notController, "\(error)")))
+            case .failure(let error): completeOrRetry(.failure(CommandRefusal(.notController, "\(error)")))
             case .success(let answer):
                 do throws(CommandRefusal) {
-                    take(.success(try command.outcome(answer.body)))
+                    completeOrRetry(.success(try command.outcome(answer.body)))
                 } catch {
-                    take(.failure(error))
+                    completeOrRetry(.failure(error))
                 }
             }
         }
@@ -74,10 +74,10 @@ final class ControllerCall<Command: BrokerCommand> {
         }
         host.forward(EnvelopeRequest(requestData: frame), to: leader, at: address) { [self] response in
             guard let response else {
-                return take(
+                return completeOrRetry(
                     .failure(CommandRefusal(.notController, "node \(leader) is not the active controller")))
             }
-            take(outcome(in: response, version: version))
+            completeOrRetry(outcome(in: response, version: version))
         }
     }
 
@@ -100,7 +100,7 @@ final class ControllerCall<Command: BrokerCommand> {
         }
     }
 
-    private func take(_ result: Result<Command.Outcome, CommandRefusal>) {
+    private func completeOrRetry(_ result: Result<Command.Outcome, CommandRefusal>) {
         let lane = host.core.lane
         guard case .failure(let refusal) = result, refusal.isAboutLeadership,
             !host.controller.isOnlyVoter, lane.now < deadline

@@ -209,7 +209,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         _ result: Result<Command.Outcome, CommandRefusal>, to quota: MutationQuotas.Quota
     ) -> Int64 {
         guard case .success(let outcome) = result else { return 0 }
-        let pause = mutations.take(charge.count(command, outcome), of: quota, now: core.lane.now)
+        let pause = mutations.chargePartitions(charge.count(command, outcome), of: quota, now: core.lane.now)
         // A strict quota pauses clients that were refused, not the one whose request used up the rest.
         return !charge.isStrict || charge.wasThrottled(command, outcome) ? pause : 0
     }
@@ -222,7 +222,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     }
 
     /// A heartbeat renews the broker's session; a broker that may shut down is fenced at once.
-    func take(
+    func handleHeartbeat(
         _ heartbeat: BrokerHeartbeat,
         completion: @escaping (Result<BrokerHeartbeat.Outcome, CommandRefusal>) -> Void
     ) {

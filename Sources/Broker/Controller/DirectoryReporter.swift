@@ -47,11 +47,11 @@ final class DirectoryReporter: @unchecked Sendable {
         let command = AssignReplicas(
             brokerID: core.nodeID, brokerEpoch: host.membership.epoch, assignments)
         host.send(command, milliseconds: Self.searchMilliseconds) { [weak self] result in
-            self?.take(result, assignments)
+            self?.handleResponse(result, assignments)
         }
     }
 
-    private func take(
+    private func handleResponse(
         _ result: Result<[CommandRefusal?], CommandRefusal>, _ assignments: [AssignReplicas.Assignment]
     ) {
         isAsking = false

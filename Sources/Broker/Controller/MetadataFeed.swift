@@ -24,7 +24,7 @@ extension BrokerLane {
     /// - Parameter recovered: the metadata by which the lane's logs were recovered.
     func begin(_ recovered: MetadataImage, thenTake current: CurrentMetadata) {
         begin(recovered)
-        take(
+        applyMetadataChange(
             recovered == current.image
                 ? .records([], upTo: current.endOffset) : .image(current.image, upTo: current.endOffset))
         core.departures.recall(current.fencedMilliseconds, now: core.lane.now)

@@ -65,7 +65,7 @@ struct CoordinatorReplay {
         let end = slice.position + Int64(slice.byteCount)
         while position < end {
             let header = try batch(slice.file, at: position, end: end)
-            try take(header, into: machine)
+            try replayBatch(header, into: machine)
             position += Int64(header.byteCount)
             nextOffset = header.nextOffset
         }
@@ -104,7 +104,7 @@ struct CoordinatorReplay {
         guard have == count else { throw .truncated(nextOffset ?? .zero) }
     }
 
-    private mutating func take(
+    private mutating func replayBatch(
         _ header: RecordBatchHeader, into machine: some CoordinatorMachine
     ) throws(CoordinatorReplayError) {
         let entries = try entries(of: header)

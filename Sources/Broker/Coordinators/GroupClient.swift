@@ -31,7 +31,7 @@ struct GroupClient {
     func askAll(_ request: GroupRequest, done: @escaping ([GroupResponse]) -> Void) {
         broker.askAllPartitions(
             of: InternalTopic.consumerOffsets.name,
-            { partition, take in ask(partition, request, done: take) },
+            { partition, deliver in ask(partition, request, done: deliver) },
             done: done)
     }
 }

@@ -18,12 +18,12 @@ struct MarkerClient {
             if let peer = broker.core.peer(leading: partition) {
                 elsewhere[peer, default: []].append(number)
             } else {
-                write(end, to: partition) { answers.take($0, number) }
+                write(end, to: partition) { answers.recordAnswer($0, number) }
             }
         }
         for (peer, numbers) in elsewhere {
             broker.core.peers.writeMarkers(end, to: numbers.map { partitions[$0] }, at: peer) { codes in
-                for (number, code) in zip(numbers, codes) { answers.take(code, number) }
+                for (number, code) in zip(numbers, codes) { answers.recordAnswer(code, number) }
             }
         }
         if partitions.isEmpty { answers.finishIfEmpty() }

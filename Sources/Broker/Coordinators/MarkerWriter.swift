@@ -47,10 +47,10 @@ final class MarkerWriter {
             producer: order.producer, isCommit: order.isCommit, coordinatorEpoch: epoch.rawValue,
             transactionVersion: order.transactionVersion)
         let asked = left
-        deliver(end, asked) { [self] codes in take(codes, asked) }
+        deliver(end, asked) { [self] codes in handleResults(codes, asked) }
     }
 
-    private func take(_ codes: [ErrorCode], _ asked: [TopicPartition]) {
+    private func handleResults(_ codes: [ErrorCode], _ asked: [TopicPartition]) {
         guard isWanted else { return }
         var failed: [(partition: TopicPartition, code: ErrorCode)] = []
         for (partition, code) in zip(asked, codes) where !isDone(partition, code) {

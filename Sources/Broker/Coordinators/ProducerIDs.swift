@@ -22,7 +22,7 @@ final class ProducerIDs: @unchecked Sendable {
     /// Takes a producer ID that was never assigned before.
     ///
     /// - Parameter done: called once, on this lane; with nil if the controller assigns none at the moment.
-    func take(_ done: @escaping (ProducerID?) -> Void) {
+    func allocateID(_ done: @escaping (ProducerID?) -> Void) {
         if let first = free.first {
             free = (first + 1)..<free.upperBound
             return done(ProducerID(first))
@@ -42,7 +42,7 @@ final class ProducerIDs: @unchecked Sendable {
         switch result {
         case .success(let block):
             free = block.first.rawValue..<(block.first.rawValue + Int64(block.count))
-            for done in served { take(done) }
+            for done in served { allocateID(done) }
         case .failure(let refusal):
             core.logger.log(
                 .warn, "no producer IDs assigned",

@@ -22,7 +22,7 @@ struct TransactionClient {
         guard let partition = partition(of: id) else { return done(request.refusal(.notCoordinator)) }
         ask(partition, request) { response in
             guard case .producerIDNeeded = response else { return done(response) }
-            broker.producerIDs.take { fresh in
+            broker.producerIDs.allocateID { fresh in
                 // Clients try again.
                 guard let fresh else { return done(request.refusal(.coordinatorLoadInProgress)) }
                 ask(partition, request.with(fresh), done: done)
@@ -46,7 +46,7 @@ struct TransactionClient {
     func askAll(_ request: TransactionRequest, done: @escaping ([TransactionResponse]) -> Void) {
         broker.askAllPartitions(
             of: InternalTopic.transactionState.name,
-            { partition, take in ask(partition, request, done: take) }, done: done)
+            { partition, deliver in ask(partition, request, done: deliver) }, done: done)
     }
 
     // MARK: Partitions of transactions

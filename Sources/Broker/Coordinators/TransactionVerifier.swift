@@ -86,7 +86,7 @@ final class TransactionVerifier {
             transactionalID: question.transactionalID, producer: question.producer, partitions: partitions)
         inquire(what, question.transactionVersion == .adding) { [self] codes in
             for (partition, code) in zip(partitions, codes) {
-                take(
+                completeVerification(
                     Place(
                         partition: partition, producer: question.producer,
                         transactionalID: question.transactionalID,
@@ -95,7 +95,7 @@ final class TransactionVerifier {
         }
     }
 
-    private func take(_ place: Place, _ code: ErrorCode) {
+    private func completeVerification(_ place: Place, _ code: ErrorCode) {
         guard let found = pending.removeValue(forKey: place) else { return }
         let confirmation: TransactionConfirmation =
             code == .none

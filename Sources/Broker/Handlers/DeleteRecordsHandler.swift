@@ -130,13 +130,13 @@ enum DeleteRecordsHandler {
         let gathering = GatheredAnswers(count: deleted.count, then)
         for (number, one) in deleted.enumerated() {
             guard one.answer.errorCode == .none else {
-                gathering.take(one.answer, number)
+                gathering.recordAnswer(one.answer, number)
                 continue
             }
             context.broker.ask(one.partition, lost: refused(.notLeaderOrFollower)) { owner, done in
                 wait(for: one, until: deadline, owner, done)
             } done: {
-                gathering.take($0, number)
+                gathering.recordAnswer($0, number)
             }
         }
         if deleted.isEmpty { gathering.finishIfEmpty() }

@@ -72,7 +72,7 @@ enum FetchHandler {
         {
             context.broker.endIdleFetches(of: replica.nodeID)
         }
-        let operation = context.broker.memory.fetchOperations.take() ?? FetchOperation(context.broker)
+        let operation = context.broker.memory.fetchOperations.popLast() ?? FetchOperation(context.broker)
         operation.begin(context, options, session: session)
         if session == nil {
             let readable = options.readable(request.topics.map(\.name), context)

@@ -198,7 +198,7 @@ extension RequestContext {
     ) {
         let gathering = GatheredAnswers(count: questions.count, done)
         for (number, question) in questions.enumerated() {
-            askGroup(question.group, operation, question.request) { gathering.take($0, number) }
+            askGroup(question.group, operation, question.request) { gathering.recordAnswer($0, number) }
         }
         if questions.isEmpty { gathering.finishIfEmpty() }
     }

@@ -99,7 +99,7 @@ enum GroupOffsetHandlers {
                     groups: answers.map { context.version >= 10 ? withIDs($0, context) : $0 }))
         }
         for (number, group) in groups.enumerated() {
-            fetch(group, requireStable: request.requireStable, context) { gathering.take($0, number) }
+            fetch(group, requireStable: request.requireStable, context) { gathering.recordAnswer($0, number) }
         }
         if groups.isEmpty { gathering.finishIfEmpty() }
     }

@@ -32,7 +32,7 @@ enum MarkerHandlers {
         }
         for (number, part) in parts.enumerated() {
             MarkerClient(broker: context.broker).write(part.end, to: part.partition) {
-                answers.take($0, number)
+                answers.recordAnswer($0, number)
             }
         }
         if parts.isEmpty { answers.finishIfEmpty() }

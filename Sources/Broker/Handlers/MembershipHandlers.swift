@@ -73,7 +73,7 @@ enum MembershipHandlers {
                 lane.perform { respond(.failure(ControllerAccess.stopped), request, context) }
                 return
             }
-            host.take(command) { result in lane.perform { respond(result, request, context) } }
+            host.handleHeartbeat(command) { result in lane.perform { respond(result, request, context) } }
         }
     }
 

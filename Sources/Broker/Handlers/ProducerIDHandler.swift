@@ -21,7 +21,7 @@ enum ProducerIDHandler {
                 return context.respond(
                     InitProducerIDResponse(errorCode: .clusterAuthorizationFailed, producerEpoch: .none))
             }
-            return context.broker.producerIDs.take { id in
+            return context.broker.producerIDs.allocateID { id in
                 guard let id else {
                     // Clients try again.
                     return context.respond(

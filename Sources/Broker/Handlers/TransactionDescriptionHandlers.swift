@@ -28,10 +28,10 @@ enum TransactionDescriptionHandlers {
         for (number, id) in ids.enumerated() {
             let question = TransactionRequest.describe(id)
             guard context.allows(.describe, .transactionalID, id) else {
-                answers.take(question.refusal(.transactionalIDAuthorizationFailed), number)
+                answers.recordAnswer(question.refusal(.transactionalIDAuthorizationFailed), number)
                 continue
             }
-            context.transactions.ask(id, question) { answers.take($0, number) }
+            context.transactions.ask(id, question) { answers.recordAnswer($0, number) }
         }
         if ids.isEmpty { answers.finishIfEmpty() }
     }

@@ -63,7 +63,7 @@ enum TransactionHandlers {
                     }))
         }
         for (number, transaction) in transactions.enumerated() {
-            add(transaction, context) { gathering.take($0, number) }
+            add(transaction, context) { gathering.recordAnswer($0, number) }
         }
         if transactions.isEmpty { gathering.finishIfEmpty() }
     }

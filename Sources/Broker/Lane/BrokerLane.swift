@@ -186,10 +186,10 @@ final class BrokerLane: @unchecked Sendable {
         hasBegun = true
     }
 
-    func take(_ change: MetadataChange) {
+    func applyMetadataChange(_ change: MetadataChange) {
         switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
-        case .image(let image, let offset): follow(core.take(image, upTo: offset))
+        case .image(let image, let offset): follow(core.replaceMetadata(image, upTo: offset))
         case .quorum(let state): core.quorum = state
         }
     }
@@ -243,7 +243,7 @@ final class BrokerLane: @unchecked Sendable {
     private func remove(_ topic: String, _ partitionCount: Int) {
         for number in 0..<Int32(clamping: partitionCount) {
             let partition = TopicPartition(topic: topic, partition: number)
-            if owns(partition) { take(core.replicas.remove(partition)) }
+            if owns(partition) { applyRoleChange(core.replicas.remove(partition)) }
         }
     }
 
@@ -278,18 +278,18 @@ final class BrokerLane: @unchecked Sendable {
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.topicNumber = topicNumber
-        take(core.replicas.apply(assignment, nodeID: core.nodeID))
+        applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
         logEnds.note(partition, image)
     }
 
-    private func take(_ change: RoleChange) {
+    private func applyRoleChange(_ change: RoleChange) {
         if handover.isActive && change.current != .leader { handover.release(change.partition) }
         for service in services { service.roleChanged(change) }
     }
 
     /// Retries partitions that lack disk space or file descriptors.
-    func retryReplicas() { for change in core.replicas.retry() { take(change) } }
+    func retryReplicas() { for change in core.replicas.retry() { applyRoleChange(change) } }
 
     /// Tells the replicas which brokers may be in sync.
     private func updateBrokers() {

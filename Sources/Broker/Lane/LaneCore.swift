@@ -66,7 +66,7 @@ final class LaneCore: @unchecked Sendable {
 
     /// Replaces all metadata, for instance when the node has received a snapshot.
     /// - Returns: what has changed.
-    func take(_ image: MetadataImage, upTo offset: Offset) -> MetadataDelta {
+    func replaceMetadata(_ image: MetadataImage, upTo offset: Offset) -> MetadataDelta {
         metadataOffset = offset
         let delta = MetadataDelta(from: metadata, to: image)
         metadata = image

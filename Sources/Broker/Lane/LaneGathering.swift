@@ -22,7 +22,7 @@ extension BrokerLane {
             let wanted = numbers.map { parts[$0] }
             gather(from: owner, gathering, numbers) { owner in wanted.map { work(owner, $0) } }
         }
-        gathering.take(byLane[index].map { work(self, parts[$0]) }, for: byLane[index])
+        gathering.recordAnswers(byLane[index].map { work(self, parts[$0]) }, for: byLane[index])
     }
 
     /// Calls `work` on every lane, then `done` here with the answers.
@@ -35,7 +35,7 @@ extension BrokerLane {
         for other in siblings.all where other !== self {
             gather(from: other, gathering, [other.index]) { [work($0)] }
         }
-        gathering.take([work(self)], for: [index])
+        gathering.recordAnswers([work(self)], for: [index])
     }
 
     private func gather<Answer: Sendable>(
@@ -47,7 +47,7 @@ extension BrokerLane {
         let isSent = owner.core.lane.submit(from: lane) {
             let answers = work(owner)
             // Refused if the asking lane has ended; then no answer is needed.
-            _ = lane.submit(from: owner.core.lane) { gathering.take(answers, for: numbers) }
+            _ = lane.submit(from: owner.core.lane) { gathering.recordAnswers(answers, for: numbers) }
         }
         if !isSent { gathering.pendingCount -= 1 }
     }
@@ -65,7 +65,7 @@ private final class Gathering<Answer>: @unchecked Sendable {
         self.done = done
     }
 
-    func take(_ some: [Answer], for numbers: [Int]) {
+    func recordAnswers(_ some: [Answer], for numbers: [Int]) {
         for (number, answer) in zip(numbers, some) { answers[number] = answer }
         pendingCount -= 1
         if pendingCount == 0 { done(answers) }

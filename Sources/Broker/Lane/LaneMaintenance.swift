@@ -102,15 +102,15 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             guard checkpointing.insert(directory.path).inserted else { continue }
             let round = core.logs.beginCheckpoint(of: opened)
             wait(for: directory, if: round.needsSync, { round.syncLogs() }) { [self] in
-                take(round, of: directory)
+                completeCheckpoint(round, of: directory)
             }
         }
     }
 
-    private func take(_ round: CheckpointRound, of directory: LogDirectory) {
-        if core.logs.take(round) {
+    private func completeCheckpoint(_ round: CheckpointRound, of directory: LogDirectory) {
+        if core.logs.applyRound(round) {
             core.lane.schedule(afterMilliseconds: Self.breathMilliseconds) { [self] in
-                take(round, of: directory)
+                completeCheckpoint(round, of: directory)
             }
             return
         }

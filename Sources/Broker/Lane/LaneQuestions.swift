@@ -37,7 +37,7 @@ extension BrokerLane {
         let gathering = GatheredAnswers(count: count, done)
         for number in 0..<count {
             ask(TopicPartition(topic: topic, partition: Int32(clamping: number))) {
-                gathering.take($0, number)
+                gathering.recordAnswer($0, number)
             }
         }
         if count == 0 { gathering.finishIfEmpty() }
@@ -73,7 +73,7 @@ final class GatheredAnswers<Answer> {
         self.done = done
     }
 
-    func take(_ answer: Answer, _ number: Int) {
+    func recordAnswer(_ answer: Answer, _ number: Int) {
         answers[number] = answer
         missingCount -= 1
         finishIfEmpty()

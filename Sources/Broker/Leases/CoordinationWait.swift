@@ -57,10 +57,10 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
     private func ask() {
         isAsking = true
         hasChanges = false
-        CoordinationClient(broker: context.broker).submit(request) { [self] in take($0) }
+        CoordinationClient(broker: context.broker).submit(request) { [self] in handleResponse($0) }
     }
 
-    private func take(_ response: CoordinateResponse) {
+    private func handleResponse(_ response: CoordinateResponse) {
         isAsking = false
         if isOver { return }
         let isLeaderless = response.errorCode == .notController && !request.isForwarded

@@ -126,7 +126,7 @@ final class ConsumerLagReader: LaneService, @unchecked Sendable {
             for topic in (try? answer.get())?.body.topics ?? [] {
                 for found in topic.partitions where found.errorCode == .none {
                     let partition = TopicPartition(topic: topic.name, partition: found.partitionIndex)
-                    question.take(found, for: asked[partition] ?? [])
+                    question.recordUnread(found, for: asked[partition] ?? [])
                 }
             }
             question.finishOne()
@@ -141,7 +141,7 @@ private final class LagQuestion: @unchecked Sendable {
     var pendingCount = 0
     var done: ([GroupPosition]) -> Void = { _ in }
 
-    func take(_ found: ListOffsetsResponse.ListOffsetsPartitionResponse, for numbers: [Int]) {
+    func recordUnread(_ found: ListOffsetsResponse.ListOffsetsPartitionResponse, for numbers: [Int]) {
         let records = UnreadRecordsField.readRecords(found.unknownTaggedFields)
         for (place, number) in numbers.enumerated() {
             if let records, place < records.count {

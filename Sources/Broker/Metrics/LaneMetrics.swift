@@ -74,7 +74,7 @@ final class LaneMetrics {
     /// The number under which the traffic of a topic is counted.
     func number(of id: TopicID, _ name: String) -> Int {
         if let known = numbers[id] { return known }
-        let number = topics.take(id, name)
+        let number = topics.acquireNumber(id, name)
         numbers[id] = number
         while counts.traffic.count <= number { counts.traffic.append(TopicTraffic()) }
         return number

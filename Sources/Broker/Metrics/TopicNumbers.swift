@@ -28,7 +28,7 @@ final class TopicNumbers: Sendable {
     private let table = Locked(Table())
 
     /// The number of a topic, for a lane that does not have it yet.
-    func take(_ id: TopicID, _ name: String) -> Int {
+    func acquireNumber(_ id: TopicID, _ name: String) -> Int {
         table.withLock { table in
             if let known = table.entries[id] {
                 table.entries[id]?.laneCount += 1

@@ -77,7 +77,7 @@ extension BrokerNode {
     ) throws(IOError) -> Socket {
         let ends = try Socket.pair(local: local, peer: peer, peerSubject: peerSubject)
         let listener = listeners.first { $0.name == name } ?? listeners.first
-        _ = listener?.take(ends.nonBlocking)
+        _ = listener?.acceptConnection(ends.nonBlocking)
         return ends.blocking
     }
 }

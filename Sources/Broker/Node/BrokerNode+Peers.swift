@@ -73,13 +73,13 @@ extension BrokerNode {
         }
         for (number, (broker, request)) in others.enumerated() {
             guard !broker.isFenced, let peer = core.peer(broker.id) else {
-                gathering.take((broker.id, nil), number)
+                gathering.recordAnswer((broker.id, nil), number)
                 continue
             }
             core.peers.ask(
                 request, versions: version...version, of: peer.id, at: peer.address, .partitions,
                 milliseconds: PeerLinks.answerMilliseconds
-            ) { gathering.take((peer.id, (try? $0.get())?.body), number) }
+            ) { gathering.recordAnswer((peer.id, (try? $0.get())?.body), number) }
         }
         if others.isEmpty { gathering.finishIfEmpty() }
     }

@@ -160,7 +160,8 @@ final class NodeAssembly: @unchecked Sendable {
     }
 
     private func startController(_ ports: [String: UInt16]) throws(ControllerError) -> ControllerHost {
-        let feed = MetadataFeed(lanes.all.map { lane in { change in lane.perform { $0.take(change) } } })
+        let feed = MetadataFeed(
+            lanes.all.map { lane in { change in lane.perform { $0.applyMetadataChange(change) } } })
         let endpoint = configuration.controllerEndpoint(hostName: Machine.hostName) { ports[$0] }.map {
             KRaftVoter.Endpoint(name: $0.name, host: $0.address.host, port: $0.address.port)
         }
@@ -176,7 +177,7 @@ final class NodeAssembly: @unchecked Sendable {
     private func loadStartupUsers(_ host: ControllerHost) throws(ControllerError) {
         do throws(MetadataLogError) {
             let (credentials, end) = try host.controller.localCredentials()
-            authentication.users.take(ScramUsers.Startup(credentials: credentials, endOffset: end))
+            authentication.users.setStartup(ScramUsers.Startup(credentials: credentials, endOffset: end))
         } catch {
             throw .log(error)
         }

@@ -108,7 +108,7 @@ final class FetchItem: @unchecked Sendable {
     }
 
     /// Replaces all that was found with an answer without records.
-    func take(_ answer: FetchAnswer) {
+    func setAnswer(_ answer: FetchAnswer) {
         self.answer = answer
         values.slice = nil
         abortedTransactions = nil
@@ -116,7 +116,7 @@ final class FetchItem: @unchecked Sendable {
 
     /// Replaces all that was found with the result of a read.
     @inline(__always)
-    func take(_ read: consuming LogReadResult) {
+    func setReadResult(_ read: consuming LogReadResult) {
         answer = FetchAnswer(.none)
         answer.highWatermark = read.highWatermark
         answer.lastStableOffset = read.lastStableOffset

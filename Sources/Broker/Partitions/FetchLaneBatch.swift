@@ -97,7 +97,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             return
         }
         // The owner's lane has stopped.
-        for item in items { item.take(FetchAnswer(.notLeaderOrFollower)) }
+        for item in items { item.setAnswer(FetchAnswer(.notLeaderOrFollower)) }
         operation?.finishReading(FetchYield(isUrgent: true))
     }
 
@@ -134,7 +134,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
                     try readForConsumer(item, room)
                 }
             } catch {
-                item.take(FetchAnswer(ErrorMapping.code(error)))
+                item.setAnswer(FetchAnswer(ErrorMapping.code(error)))
                 item.reason = "\(error)"
                 if case .log(_, .offsetOutOfRange(_, let start, _)) = error {
                     item.answer.logStartOffset = start
@@ -166,7 +166,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         if fetch.options.consumer != nil, redirectsToRack(item, from: replica) { return }
         let (offset, epoch) = (item.asked.fetchOffset, item.asked.lastFetchedEpoch)
         if let diverging = replica.divergence(from: offset, lastFetchedEpoch: epoch) {
-            return item.take(FetchAnswer(diverging, replica.log))
+            return item.setAnswer(FetchAnswer(diverging, replica.log))
         }
         try readRecords(item, from: replica, room)
         if item.sessionPart != nil && isAtCommittedEnd(item) { markComplete(item, at: replica) }
@@ -180,7 +180,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             let preferred = owner.core.preferredReplica(
                 of: leader, for: consumer, from: item.asked.fetchOffset)
         else { return false }
-        item.take(FetchAnswer(leader.log))
+        item.setAnswer(FetchAnswer(leader.log))
         item.answer.preferredReplica = preferred
         return true
     }
@@ -196,13 +196,13 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             fetch.isFirstRead
             ? try leader.takeProgress(progress(asked, follower), now: core.monotonicTime)
             : leader.divergence(of: progress(asked, follower))
-        if let diverging { return item.take(FetchAnswer(diverging, leader.log)) }
+        if let diverging { return item.setAnswer(FetchAnswer(diverging, leader.log)) }
         // The follower only reports its progress.
-        if asked.maxBytes == 0 { return item.take(FetchAnswer(leader.log)) }
+        if asked.maxBytes == 0 { return item.setAnswer(FetchAnswer(leader.log)) }
         if leader.isThrottled(follower: follower.nodeID),
             let pause = core.replicas.throttles.leader.pause(now: core.monotonicTime)
         {
-            item.take(FetchAnswer(leader.log))
+            item.setAnswer(FetchAnswer(leader.log))
             item.answer.throttlePause = pause
             return
         }
@@ -235,7 +235,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     @inline(__always)
     private func rejectsTopicID(of item: FetchItem, _ actual: @autoclosure () -> TopicID) -> Bool {
         if item.topicID == .none || item.topicID == actual() { return false }
-        item.take(FetchAnswer(.inconsistentTopicID))
+        item.setAnswer(FetchAnswer(.inconsistentTopicID))
         return true
     }
 
@@ -245,7 +245,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         _ item: FetchItem, from replica: any ReadableReplica, _ room: Room
     ) throws(ReplicaError) {
         let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
-        item.take(
+        item.setReadResult(
             try replica.read(
                 from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation))
         item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)

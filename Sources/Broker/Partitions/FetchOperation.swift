@@ -65,7 +65,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     /// - Parameter readable: see `FetchOptions.readable`.
     func add(_ part: FetchPart, of sessionPart: FetchSessionPart? = nil, readable: AllowedNames) {
-        let item = broker.memory.fetchItems.take() ?? FetchItem()
+        let item = broker.memory.fetchItems.popLast() ?? FetchItem()
         item.begin(part, of: sessionPart)
         items.append(item)
         if part.topic.isEmpty || !readable.contains(part.topic) {
@@ -75,7 +75,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let lane = broker.placement.lane(of: part.topicPartition)
         for batch in batches where batch.laneIndex == lane { return batch.add(item) }
         let batch =
-            broker.memory.fetchGroups[lane].take()
+            broker.memory.fetchGroups[lane].popLast()
             ?? FetchLaneBatch(home: broker, owner: broker.siblings.all[lane])
         batch.begin(self, fetch.options, isFirstRead: fetch.state == .preparing)
         batch.add(item)

@@ -82,7 +82,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     @inline(__always)
     func add(_ part: consuming ProducePart, refusal: ProduceAnswer?) {
         parts.append(part)
-        if let refusal { parts[parts.count - 1].take(refusal) }
+        if let refusal { parts[parts.count - 1].setAnswer(refusal) }
     }
 
     /// Appends all parts, here or on the owner's lane.
@@ -97,7 +97,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if owner.core.lane.submit(from: home.core.lane, mayVisit: isShort, { [self] in runOnOwner() }) {
             return true
         }
-        for index in parts.indices { parts[index].take(ProduceAnswer(.notLeaderOrFollower)) }
+        for index in parts.indices { parts[index].setAnswer(ProduceAnswer(.notLeaderOrFollower)) }
         return false
     }
 
@@ -128,14 +128,14 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             let leader = try owner.core.leader(of: parts[index].partition)
             let asked = parts[index].topicID
             if asked != .none && leader.topicID != asked {
-                return parts[index].take(ProduceAnswer(.unknownTopicID))
+                return parts[index].setAnswer(ProduceAnswer(.unknownTopicID))
             }
             guard let records else { throw .log(parts[index].partition, .emptyAppend) }
             if let header = Self.transactionalHeader(of: records) {
                 return confirm(records, header, index, leader)
             }
             if produce.options.version < 7, RecordBatchHeader.codec(of: records.bytes) == .zstd {
-                return parts[index].take(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
+                return parts[index].setAnswer(ProduceAnswer(.unsupportedCompressionType, Self.zstdRefusal))
             }
             if produce.options.isStreamed { owner.pacer.noteStreamedAppend() }
             try append(records, index, leader, AppendOptions(mayDelaySync: produce.options.isStreamed))
@@ -148,7 +148,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if owner.handover.isActive, case .notLeader = error, forward(records, index) { return }
         var answer = ProduceAnswer(error, in: records)
         answer.isBeforeAppend = answer.error == .notLeaderOrFollower
-        parts[index].take(answer)
+        parts[index].setAnswer(answer)
     }
 
     /// Consumers of the same age as such a producer could not read zstd (KIP-110).
@@ -160,7 +160,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     ) throws(ReplicaError) {
         let appended = try leader.append(
             records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
-        parts[index].take(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
+        parts[index].setAnswer(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
                 topic: leader.topicNumber,
@@ -196,7 +196,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
             transactionalID: produce.options.transactionalID, version: produce.options.version,
             milliseconds: produce.options.timeoutMilliseconds)
         let isSent = owner.handover.forward(forwarded) { [self] answer in
-            parts[index].take(answer)
+            parts[index].setAnswer(answer)
             finishOne()
         }
         if !isSent { produce.waitingCount -= 1 }
@@ -225,9 +225,9 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         verifier.confirm(append, at: leader) { [self] confirmation in
             defer { finishOne() }
             // The request has timed out, and the client will retry it.
-            if produce.isCancelled { return parts[index].take(ProduceAnswer(.requestTimedOut)) }
+            if produce.isCancelled { return parts[index].setAnswer(ProduceAnswer(.requestTimedOut)) }
             switch confirmation {
-            case .refused(let code): parts[index].take(ProduceAnswer(code))
+            case .refused(let code): parts[index].setAnswer(ProduceAnswer(code))
             case .confirmed(let requirement):
                 do throws(ReplicaError) {
                     try self.append(
@@ -246,7 +246,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         if produce.isCancelled || !parts[part].isWaiting { return }
         parts[part].isWaiting = false
         // The append succeeded, but syncing or replicating it has failed.
-        if let error { parts[part].take(ProduceAnswer(afterAppend: error, acks: produce.options.acks)) }
+        if let error { parts[part].setAnswer(ProduceAnswer(afterAppend: error, acks: produce.options.acks)) }
         finishOne()
     }
 

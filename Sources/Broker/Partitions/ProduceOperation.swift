@@ -99,7 +99,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         let lane = broker.placement.lane(of: partition)
         for batch in produce.batches where batch.owner.index == lane { return batch }
         let batch =
-            broker.memory.produceGroups[lane].take()
+            broker.memory.produceGroups[lane].popLast()
             ?? ProduceLaneBatch(home: broker, owner: broker.siblings.all[lane])
         batch.begin(self, produce.options)
         produce.batches.add(batch)

@@ -39,7 +39,7 @@ struct ProducePart: Sendable {
 
     mutating func takeRecords() -> BufferSlice? { records.take() }
 
-    mutating func take(_ answer: ProduceAnswer) {
+    mutating func setAnswer(_ answer: ProduceAnswer) {
         self.answer = answer
         isAnswered = true
     }

@@ -146,7 +146,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
                 core.replicas.fail(fetch, now: now)
             case .success(let answer):
                 if core.lostBrokers.remembers(fetch.leader) { leaderAnswered(fetch.leader) }
-                core.replicas.take(response(answer, to: fetch), to: fetch, now: now)
+                core.replicas.handleFetchResponse(response(answer, to: fetch), to: fetch, now: now)
             }
         }
     }

@@ -110,7 +110,7 @@ final class ReplicaMover: @unchecked Sendable {
             if try move.isNearEnd(maximumByteCount: Self.pieceByteCount) { return try finish(move) }
             guard let slice = try move.nextSlice(maximumByteCount: Self.pieceByteCount) else { return }
             let isSent = copier.read(slice, in: move.source.directory.path) { [self] result in
-                core.lane.perform { [self] in take(result, of: move) }
+                core.lane.perform { [self] in handleReadResult(result, of: move) }
             }
             if !isSent { abandon(move) }
         } catch {
@@ -118,7 +118,7 @@ final class ReplicaMover: @unchecked Sendable {
         }
     }
 
-    private func take(_ result: Result<BufferSlice, LogError>, of move: LogMove) {
+    private func handleReadResult(_ result: Result<BufferSlice, LogError>, of move: LogMove) {
         guard core.logs.move(of: move.partition) === move else { return abandon(move) }
         do throws(LogError) {
             if !move.isSliceStale { try move.append(try result.get()) }

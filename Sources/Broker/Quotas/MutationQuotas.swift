@@ -51,7 +51,7 @@ final class MutationQuotas {
 
     /// Notes what was used.
     /// - Returns: how long until the bucket is not overdrawn any more, in milliseconds.
-    func take(_ partitionCount: Int, of quota: Quota, now: UInt64) -> Int64 {
+    func chargePartitions(_ partitionCount: Int, of quota: Quota, now: UInt64) -> Int64 {
         let left = tokens(quota, now: now) - Double(partitionCount)
         if buckets.count >= QuotaMeters.maximumCount { makeRoom(now: now) }
         buckets[quota.scope] = Bucket(tokens: left, moment: now)

@@ -54,7 +54,7 @@ final class RequestContext: @unchecked Sendable {
         broker: BrokerLane, listener: String, caller: Caller, header: RequestHeader, ticket: ResponseTicket,
         byteCount: Int, span: RequestSpan?
     ) -> RequestContext {
-        guard span == nil, var context = broker.memory.contexts.take(), isKnownUniquelyReferenced(&context)
+        guard span == nil, var context = broker.memory.contexts.popLast(), isKnownUniquelyReferenced(&context)
         else {
             return RequestContext(
                 broker: broker, listener: listener, caller: caller, header: header, ticket: ticket,

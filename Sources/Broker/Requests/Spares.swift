@@ -9,7 +9,7 @@ struct Spares<Object: AnyObject> {
 
     /// The object that was kept last, and is the most likely to be in the processor's cache.
     @inline(__always)
-    mutating func take() -> Object? {
+    mutating func popLast() -> Object? {
         guard let last = kept.popLast() else { return nil }
         leftByteCount += last.byteCount
         return last.object

@@ -88,7 +88,7 @@ final class PartitionWriter: @unchecked Sendable {
     }
 
     private func requestProducerID() {
-        broker.producerIDs.take { [self] id in
+        broker.producerIDs.allocateID { [self] id in
             guard let id else { return retry(after: .coordinatorLoadInProgress) }
             producer = Producer(id: id)
             attempt()

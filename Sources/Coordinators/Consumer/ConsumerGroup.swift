@@ -118,7 +118,7 @@ final class ConsumerGroup {
             return
         }
         var member = old ?? ConsumerMember(id: id)
-        member.take(value)
+        member.applyMetadata(value)
         count(member, 1)
         if let old, old.instanceID != member.instanceID { forgetInstance(old) }
         if let instance = member.instanceID { staticMembers[instance] = id }
@@ -137,13 +137,13 @@ final class ConsumerGroup {
             // The member is not known yet, so create it. After log compaction, a member's assignment record
             // can come before its metadata record.
             var early = ConsumerMember(id: id)
-            early.take(value)
+            early.applyAssignment(value)
             count(early, 1)
             members[id] = early
             return claim(early)
         }
         release(member)
-        member.take(value)
+        member.applyAssignment(value)
         members[id] = member
         claim(member)
     }

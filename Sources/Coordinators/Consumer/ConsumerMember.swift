@@ -90,7 +90,7 @@ struct ConsumerMember: Equatable {
 
     // MARK: Records
 
-    mutating func take(_ value: ConsumerGroupMemberMetadataValue) {
+    mutating func applyMetadata(_ value: ConsumerGroupMemberMetadataValue) {
         instanceID = value.instanceID
         rackID = value.rackID
         clientID = value.clientID
@@ -113,7 +113,7 @@ struct ConsumerMember: Equatable {
             classicMemberMetadata: classic)
     }
 
-    mutating func take(_ value: ConsumerGroupCurrentMemberAssignmentValue?) {
+    mutating func applyAssignment(_ value: ConsumerGroupCurrentMemberAssignmentValue?) {
         guard let value else {
             (epoch, previousEpoch, state) = (Self.joiningEpoch, -1, .stable)
             (assigned, revoking) = (PartitionSet(), PartitionSet())

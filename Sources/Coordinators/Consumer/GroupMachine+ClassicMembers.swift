@@ -46,7 +46,7 @@ extension GroupMachine {
             draft.replace(old, by: member)
         }
         let before = member
-        member.take(joiner, said)
+        member.applyClassicJoin(joiner, said)
         bringUpToDate(&draft, draft.set(member), now)
         let owned = partitions(said.ownedPartitions.map { ($0.topic, $0.partitions) })
         let next = draft.reconcile(member, owned: owned)
@@ -173,7 +173,7 @@ extension GroupMachine {
 extension ConsumerMember {
     var classicSession: Int64? { classic.map { Int64($0.sessionTimeoutMilliseconds) } }
 
-    mutating func take(_ joiner: Joiner, _ said: ConsumerProtocolSubscription) {
+    mutating func applyClassicJoin(_ joiner: Joiner, _ said: ConsumerProtocolSubscription) {
         if let instance = joiner.instanceID { instanceID = instance }
         rackID = said.rackID
         clientID = joiner.caller.clientID

@@ -106,7 +106,7 @@ extension GroupMachine {
         let member = try member(
             id, request.instanceID, request.memberEpoch, owned, isJoining: isJoining, &draft)
         var updated = member
-        updated.take(request, caller)
+        updated.applyHeartbeat(request, caller)
         // Resolve the regular expression first, so that an invalid one leaves the group unchanged.
         if let pattern = updated.pattern, pattern != member.pattern { try resolve(pattern, &draft, now) }
         let isNewSubscription = draft.set(updated)
@@ -271,7 +271,7 @@ extension GroupMachine {
 
 extension ConsumerMember {
     /// Updates the member from a heartbeat. Fields that the request omits keep their values.
-    mutating func take(_ request: ConsumerGroupHeartbeatRequest, _ caller: GroupCaller) {
+    mutating func applyHeartbeat(_ request: ConsumerGroupHeartbeatRequest, _ caller: GroupCaller) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }
         if request.rebalanceTimeoutMilliseconds != -1 {

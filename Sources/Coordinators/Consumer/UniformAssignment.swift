@@ -35,7 +35,7 @@ struct UniformAssignment {
         result[member].insert(subject.topics[topic].id, Int32(partition))
     }
 
-    private mutating func take(_ topic: Int, _ partition: Int) {
+    private mutating func unassignPartition(_ topic: Int, _ partition: Int) {
         guard let member = owners[topic][partition] else { return }
         owners[topic][partition] = nil
         loads[member] -= 1
@@ -76,7 +76,7 @@ struct UniformAssignment {
             for (topic, partitions) in result[member].sorted.reversed() {
                 guard let place = places[topic] else { continue }
                 for partition in partitions.reversed() where excess > 0 {
-                    take(place, Int(partition))
+                    unassignPartition(place, Int(partition))
                     excess -= 1
                 }
             }
@@ -127,7 +127,7 @@ struct UniformAssignment {
             richest = (owner, partition)
         }
         guard let richest, loads[richest.member] - loads[poorest] >= 2 else { return false }
-        take(topic, richest.partition)
+        unassignPartition(topic, richest.partition)
         give(topic, richest.partition, to: poorest)
         return true
     }

@@ -63,7 +63,8 @@ extension GroupMachine {
                             topicID: topicID)
                         let key = OffsetKey(group: request.groupID, topic: topic.name, partition: index)
                         return OffsetCommitResponse.OffsetCommitResponsePartition(
-                            partitionIndex: index, errorCode: take(committed, key, by: nil, &effects))
+                            partitionIndex: index,
+                            errorCode: appendOffsetRecord(committed, key, by: nil, &effects))
                     })
             })
     }
@@ -94,7 +95,8 @@ extension GroupMachine {
                             commitTimestamp: now.wallClockMilliseconds, topicID: topicID)
                         let key = OffsetKey(group: request.groupID, topic: topic.name, partition: index)
                         return TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
-                            partitionIndex: index, errorCode: take(committed, key, by: producer, &effects))
+                            partitionIndex: index,
+                            errorCode: appendOffsetRecord(committed, key, by: producer, &effects))
                     })
             })
     }
@@ -106,7 +108,7 @@ extension GroupMachine {
     /// Adds the record for one committed offset to `effects`. Returns an error code instead if the offset's
     /// metadata is too large.
     /// - Parameter producer: the producer of a transactional commit; nil for a commit that applies at once.
-    private func take(
+    private func appendOffsetRecord(
         _ committed: CommittedOffset, _ key: OffsetKey, by producer: CoordinatorProducer?,
         _ effects: inout Effects
     ) -> ErrorCode {

@@ -45,7 +45,7 @@ public final class TransactionMachine: CoordinatorMachine {
         key: RawSpan, value: RawSpan?, by producer: CoordinatorProducer?
     ) throws(ProtocolError) {
         switch try TransactionRecord(key: key, value: value) {
-        case .state(let transaction): take(transaction)
+        case .state(let transaction): applyTransaction(transaction)
         case .forgotten(let id): forget(id)
         case nil: break
         }
@@ -56,13 +56,13 @@ public final class TransactionMachine: CoordinatorMachine {
     public func appended(_ records: [TransactionRecord], _ now: CoordinatorMoment) {
         for record in records {
             switch record {
-            case .state(let transaction): take(transaction)
+            case .state(let transaction): applyTransaction(transaction)
             case .forgotten(let id): forget(id)
             }
         }
     }
 
-    private func take(_ transaction: Transaction) {
+    private func applyTransaction(_ transaction: Transaction) {
         entries[transaction.id] = Entry(
             transaction: transaction, unmarked: transaction.state.isPrepared ? transaction.partitions : [])
         if transaction.state == .ongoing {

@@ -48,7 +48,7 @@ extension MetadataCache {
     /// Takes over a hint if its leader epoch is newer. Otherwise two brokers that name each other would be
     /// asked in turns without an end.
     /// - Returns: whether the partition has another leader now whose address is known.
-    func take(_ hint: LeaderHint) -> Bool {
+    func applyLeaderHint(_ hint: LeaderHint) -> Bool {
         guard let known = leader(of: hint.partition),
             known.leaderEpoch.rawValue < hint.leaderEpoch.rawValue,
             brokers[hint.leader] != nil || hint.endpoint != nil

@@ -166,7 +166,7 @@ public final class Consumer: @unchecked Sendable {
     /// - Returns: nil also if the task was cancelled.
     func next(milliseconds: Int64?) async throws(ClientError) -> FetchedRecords? {
         if let error = copies.withLock({ $0.failure.take() }) { throw error }
-        if let (item, makesRoom) = queue.take() {
+        if let (item, makesRoom) = queue.popFirst() {
             if makesRoom { goOn() }
             return try unwrap(item)
         }

@@ -92,7 +92,7 @@ final class FetchQueue: @unchecked Sendable {
 
     /// Takes the next item without waiting.
     /// - Returns: the item, and whether it makes room for further fetches.
-    func take() -> (item: Item, makesRoom: Bool)? {
+    func popFirst() -> (item: Item, makesRoom: Bool)? {
         locked {
             guard let first = items.removeFirst() else { return isClosed ? (.failure(.closed), false) : nil }
             let wasFull = byteCount >= limit

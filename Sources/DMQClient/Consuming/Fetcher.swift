@@ -214,7 +214,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
             sources[node]?.isBusy = false
             switch result {
             case .success(let answer):
-                let isEmpty = !take(answer, from: node, entries, number)
+                let isEmpty = !handleResponse(answer, from: node, entries, number)
                 pace(node, isHasty: isEmpty && !hasWaited(since: asked))
             case .failure(let error):
                 sources[node]?.session.reset()
@@ -253,7 +253,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
     }
 
     /// - Returns: whether the response contained anything.
-    private func take(
+    private func handleResponse(
         _ answer: Answer<FetchResponse>, from node: Int32,
         _ entries: [TopicPartition: FetchSession.Entry], _ number: UInt64
     ) -> Bool {
@@ -302,7 +302,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                     continue
                 }
                 if data.errorCode != .none { available.remove(partition) }
-                if take(data, partition, entry, answer) { brought = true }
+                if handlePartitionData(data, partition, entry, answer) { brought = true }
             }
         }
         for partition in available { assigned[partition]?.outage = nil }
@@ -310,14 +310,14 @@ final class Fetcher: ClientMember, @unchecked Sendable {
     }
 
     /// - Returns: whether the partition has records or an error.
-    private func take(
+    private func handlePartitionData(
         _ data: FetchResponse.PartitionData, _ partition: TopicPartition, _ entry: FetchSession.Entry,
         _ answer: Answer<FetchResponse>
     ) -> Bool {
         if data.errorCode == .none {
             assigned[partition]?.backoff = nil
             guard let range = data.records?.range, !range.isEmpty else { return false }
-            take(data, records: range, partition, entry, answer)
+            enqueueRecords(data, records: range, partition, entry, answer)
         } else if data.errorCode == .offsetOutOfRange {
             reset(partition, entry.offset)
         } else {
@@ -327,7 +327,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
                 let hint = LeaderHint(data, partition, answer.body.nodeEndpoints)
                 noteOutage(partition, error, since: core.lane.now)
                 // With a known new leader the next fetch follows at once.
-                if hint.map({ core.metadata.take($0) }) != true { pause(partition) }
+                if hint.map({ core.metadata.applyLeaderHint($0) }) != true { pause(partition) }
             } else {
                 fail(partition, error)
             }
@@ -335,7 +335,7 @@ final class Fetcher: ClientMember, @unchecked Sendable {
         return true
     }
 
-    private func take(
+    private func enqueueRecords(
         _ data: FetchResponse.PartitionData, records range: Range<Int>, _ partition: TopicPartition,
         _ entry: FetchSession.Entry, _ answer: Answer<FetchResponse>
     ) {

@@ -155,11 +155,11 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
         }
     }
 
-    func requestRebalance() { take(.rebalance) }
+    func requestRebalance() { recordChange(.rebalance) }
 
     func lose(_ loss: PartitionLoss) {
         forget()
-        take(.lost(loss))
+        recordChange(.lost(loss))
     }
 
     private func forget() {
@@ -169,8 +169,8 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
         }
     }
 
-    private func take(_ change: MembershipChange) {
-        let isNew = state.withLock { $0.change.take(change) }
+    private func recordChange(_ change: MembershipChange) {
+        let isNew = state.withLock { $0.change.mergeChange(change) }
         if isNew { wake() }
     }
 
@@ -213,7 +213,7 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
             guard let self else { return told.forEach { $0(.failure(.closed)) } }
             isBeating = false
             if state.withLock({ $0.leaveCount }) == leaveCount {
-                take(result, isJoining: isJoining, told)
+                handleHeartbeatResult(result, isJoining: isJoining, told)
             } else {
                 told.forEach { $0(.failure(.closed)) }
             }
@@ -240,7 +240,7 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
         return request
     }
 
-    private func take(
+    private func handleHeartbeatResult(
         _ result: Result<Answer<ConsumerGroupHeartbeatResponse>, ClientError>, isJoining: Bool,
         _ told: [Joined]
     ) {
@@ -274,7 +274,7 @@ final class CoordinatedMember: GroupMembership, @unchecked Sendable {
             defer { state.target = target }
             return state.target != target
         }
-        if hasNewTarget && told.isEmpty { take(.rebalance) }
+        if hasNewTarget && told.isEmpty { recordChange(.rebalance) }
         told.forEach { $0(.success(())) }
         if hasNewTopics || hasNewOwned { beatNow() } else { schedule() }
     }

@@ -24,7 +24,7 @@ extension GroupConsumer {
             case .partitions(let target):
                 let released = assignment.subtracting(target)
                 try await release(released)
-                try await take(target.subtracting(assignment))
+                try await addPartitions(target.subtracting(assignment))
                 try await member.confirm(target, hasReleased: !released.isEmpty)
                 return
             }
@@ -72,7 +72,7 @@ extension GroupConsumer {
         try await consumer.remove(partitions)
     }
 
-    private func take(_ partitions: Set<TopicPartition>) async throws(ClientError) {
+    private func addPartitions(_ partitions: Set<TopicPartition>) async throws(ClientError) {
         let committed = try await GroupOffsets(client, member, configuration).committed(partitions)
         state.withLock { state in
             state.owned.formUnion(partitions)

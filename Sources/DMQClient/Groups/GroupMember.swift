@@ -273,7 +273,7 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
         _ = poll()
         let heartbeat = state.withLock { state in
             let heartbeat = GroupHeartbeat(coordinator, configuration, state.identity, lastPoll: lastPoll) {
-                [weak self] in self?.take($0)
+                [weak self] in self?.recordChange($0)
             }
             state.change = .none
             state.assigned = (partitions, state.identity.generation)
@@ -289,8 +289,8 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
     }
 
     /// Records a membership change that a heartbeat or a commit reported.
-    private func take(_ change: MembershipChange) {
-        let isNew = state.withLock { $0.change.take(change) }
+    private func recordChange(_ change: MembershipChange) {
+        let isNew = state.withLock { $0.change.mergeChange(change) }
         if case .lost(let loss) = change {
             // The other members get the partitions at once, and not after the session time-out.
             if loss == .readerTooSlow { sendLeave(identity) }
@@ -299,11 +299,11 @@ public final class GroupMember: GroupMembership, @unchecked Sendable {
         if isNew { wake() }
     }
 
-    func requestRebalance() { take(.rebalance) }
+    func requestRebalance() { recordChange(.rebalance) }
 
     func lose(_ loss: PartitionLoss) {
         endHeartbeat()
-        take(.lost(loss))
+        recordChange(.lost(loss))
     }
 
     func confirm(_ owned: Set<TopicPartition>, hasReleased: Bool) {

@@ -16,7 +16,7 @@ enum MembershipChange: Equatable, Sendable {
 
     /// Takes over what has happened. A loss that the reader does not know yet counts more than a rebalance.
     /// - Returns: whether this has changed.
-    mutating func take(_ other: MembershipChange) -> Bool {
+    mutating func mergeChange(_ other: MembershipChange) -> Bool {
         if loss != nil || self == other { return false }
         self = other
         return true

@@ -43,7 +43,7 @@ extension ProduceSender {
             expire(first, milliseconds)
         }
         while let oldest = accumulator.oldestTime(queue), now >= oldest.addingSaturated(span),
-            let batch = accumulator.take(queue)
+            let batch = accumulator.removeFirstBatch(queue)
         {
             expire(batch, milliseconds)
         }

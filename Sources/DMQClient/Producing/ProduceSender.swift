@@ -53,7 +53,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
     }
 
     /// Takes over the identity for the next transaction.
-    func take(_ identity: ProducerIdentity) { self.identity = identity }
+    func setIdentity(_ identity: ProducerIdentity) { self.identity = identity }
 
     private func metadataChanged() {
         for (name, description) in core.metadata.topics where accumulator.knows(name) {
@@ -180,7 +180,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         if !queue.retries.isEmpty {
             batch = queue.retries.removeFirst()
             queue.isReplaying = true
-        } else if let taken = accumulator.take(queue) {
+        } else if let taken = accumulator.removeFirstBatch(queue) {
             batch = taken
             batch.order = nextOrder
             nextOrder += 1
@@ -230,7 +230,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             return false
         }
         let count = encodeWriter.byteCount
-        let buffer = accumulator.memory.take(byteCount: count) ?? IOBuffer(byteCount: count)
+        let buffer = accumulator.memory.acquire(byteCount: count) ?? IOBuffer(byteCount: count)
         buffer.copy(encodeWriter.bytes.span.bytes, to: 0)
         batch.bytes = BufferSlice(buffer, 0..<count)
         accumulator.recycle(batch.builder)
@@ -337,7 +337,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             if !found.errorCode.isRetriable { return fail(batch, error) }
             core.metadata.markStale()
             let hint = LeaderHint(found, partition, answer.body.nodeEndpoints)
-            requeue(batch, error, isAtOnce: hint.map { core.metadata.take($0) } ?? false)
+            requeue(batch, error, isAtOnce: hint.map { core.metadata.applyLeaderHint($0) } ?? false)
         }
     }
 
@@ -460,7 +460,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         for queue in active {
             for batch in queue.retries { fail(batch, error) }
             queue.retries = []
-            while let batch = accumulator.take(queue) { fail(batch, error) }
+            while let batch = accumulator.removeFirstBatch(queue) { fail(batch, error) }
         }
     }
 

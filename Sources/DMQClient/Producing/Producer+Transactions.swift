@@ -57,7 +57,7 @@ extension Producer {
             transactions.begin { result in
                 completion(
                     result.map { identity in
-                        sender.take(identity)
+                        sender.setIdentity(identity)
                         return true
                     })
             }

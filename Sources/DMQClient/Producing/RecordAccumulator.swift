@@ -356,7 +356,7 @@ final class RecordAccumulator: @unchecked Sendable {
     }
 
     /// Takes the first batch of a partition, closing it if it is open.
-    func take(_ queue: PartitionQueue) -> ProducerBatch? {
+    func removeFirstBatch(_ queue: PartitionQueue) -> ProducerBatch? {
         locked {
             // A slice keeps the elements that it has dropped.
             defer { if queue.closed.isEmpty { queue.closed = [] } }

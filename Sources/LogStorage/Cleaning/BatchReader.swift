@@ -62,7 +62,7 @@ struct BatchReader: ~Copyable {
             throw corrupt(error)
         }
         // Check the offset order: with a corrupt offset, an old record could supersede newer ones.
-        if let fault = order.take(header, at: position) { throw .log(fault.error(path: path)) }
+        if let fault = order.checkBatch(header, at: position) { throw .log(fault.error(path: path)) }
         batchRange = start..<start + header.byteCount
         batchPosition = position
         position += Int64(header.byteCount)

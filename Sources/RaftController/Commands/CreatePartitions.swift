@@ -57,7 +57,7 @@ public struct CreatePartitions: MutatingCommand {
                         .invalidRequest, "topic \(TopicName.quoted(topic.name)) is named \(count) times")
                 }
                 let new = try self.records(topic, image, &placer, context, before: records.count)
-                try allowance?.take(new.count)
+                try allowance?.chargePartitions(new.count)
                 records += new
                 outcomes.append(TopicOutcome(name: topic.name, refusal: nil, addedCount: new.count))
             } catch {

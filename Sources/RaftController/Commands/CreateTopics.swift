@@ -144,7 +144,7 @@ public struct CreateTopics: MutatingCommand {
         try context.checkCount(draft.records.count + records.count)
         try context.policy.partitionLimit?.check(
             assignments.count, besides: draft.image.topics.partitionCount + draft.partitionCount)
-        try draft.allowance?.take(assignments.count)
+        try draft.allowance?.chargePartitions(assignments.count)
         draft.records += records
         draft.partitionCount += assignments.count
         draft.plainNames[TopicsImage.plain(topic.name)] = topic.name

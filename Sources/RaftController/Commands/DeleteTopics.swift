@@ -56,7 +56,7 @@ public struct DeleteTopics: MutatingCommand {
                 guard removed.insert(topic.id).inserted else {
                     throw CommandRefusal(.invalidRequest, "topic \(topic.name) is named more than once")
                 }
-                try allowance?.take(topic.partitions.count)
+                try allowance?.chargePartitions(topic.partitions.count)
                 records.append(.removeTopic(RemoveTopicRecord(topicID: topic.id)))
                 outcomes.append(
                     TopicOutcome(

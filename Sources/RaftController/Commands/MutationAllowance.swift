@@ -10,7 +10,7 @@ public struct MutationAllowance: Hashable, Sendable {
     public init(tokens: Double) { self.tokens = tokens }
 
     /// Charges the partitions of one topic to the quota. Throws if the quota is already overdrawn.
-    mutating func take(_ partitionCount: Int) throws(CommandRefusal) {
+    mutating func chargePartitions(_ partitionCount: Int) throws(CommandRefusal) {
         guard tokens >= 0 else {
             throw CommandRefusal(
                 .throttlingQuotaExceeded,

@@ -118,7 +118,7 @@ public final class QuorumEndpoint: QuorumMessenger {
         } else if let request = wire.request(message) {
             peers?.send(request, to: message.receiver) { [weak self] result in
                 switch result {
-                case .success(let response): self?.take(response, to: message)
+                case .success(let response): self?.handleResponse(response, to: message)
                 case .failure(let failure):
                     self?.driver.requestFailed(message, isRefused: failure == .refused)
                 }
@@ -156,7 +156,7 @@ public final class QuorumEndpoint: QuorumMessenger {
         if let update, knownLeader?.isOutdone(by: update) ?? true { knownLeader = update }
     }
 
-    private func take(_ response: QuorumResponse, to request: RaftMessage) {
+    private func handleResponse(_ response: QuorumResponse, to request: RaftMessage) {
         note(LeaderAddress(response, from: request.receiver))
         do throws(QuorumWireError) {
             driver.receive(try wire.message(response, to: request))

@@ -31,7 +31,7 @@ private struct ScramAttributes {
     }
 
     /// The value of the next attribute, which must have this name.
-    mutating func take(_ name: String) throws(ScramMessageError) -> String {
+    mutating func consumeAttribute(_ name: String) throws(ScramMessageError) -> String {
         guard rest.utf8.starts(with: "\(name)=".utf8) else {
             throw ScramMessageError("the attribute \(name) is missing")
         }
@@ -80,8 +80,8 @@ struct ScramClientFirst: Hashable {
         }
         header = "\(binding),\(authorization),"
         bare = String(attributes.remainder)
-        user = try Self.name(attributes.take("n")[...])
-        nonce = try ScramNonce.check(attributes.take("r"))
+        user = try Self.name(attributes.consumeAttribute("n")[...])
+        nonce = try ScramNonce.check(attributes.consumeAttribute("r"))
         var found: [String: String] = [:]
         while !attributes.remainder.isEmpty {
             let part = attributes.takePart()
@@ -177,12 +177,12 @@ struct ScramServerFirst: Hashable {
     init(parsing bytes: [UInt8]) throws(ScramMessageError) {
         var attributes = try ScramAttributes(bytes)
         text = String(attributes.remainder)
-        nonce = try ScramNonce.check(attributes.take("r"))
-        guard let salt = Base64.bytes(try attributes.take("s")), !salt.isEmpty else {
+        nonce = try ScramNonce.check(attributes.consumeAttribute("r"))
+        guard let salt = Base64.bytes(try attributes.consumeAttribute("s")), !salt.isEmpty else {
             throw ScramMessageError("the salt is malformed")
         }
         self.salt = salt
-        guard let count = Int32(try attributes.take("i")), count > 0 else {
+        guard let count = Int32(try attributes.consumeAttribute("i")), count > 0 else {
             throw ScramMessageError("the number of iterations is malformed")
         }
         iterations = Int(count)
@@ -199,17 +199,18 @@ struct ScramClientFinal: Hashable {
     init(parsing bytes: [UInt8]) throws(ScramMessageError) {
         var attributes = try ScramAttributes(bytes)
         let whole = String(attributes.remainder)
-        guard let binding = Base64.bytes(try attributes.take("c")) else {
+        guard let binding = Base64.bytes(try attributes.consumeAttribute("c")) else {
             throw ScramMessageError("the channel binding is malformed")
         }
         channelBinding = binding
-        nonce = try ScramNonce.check(attributes.take("r"))
+        nonce = try ScramNonce.check(attributes.consumeAttribute("r"))
         // Extensions may stand between nonce and proof, which comes last.
         while !attributes.remainder.isEmpty, !attributes.remainder.utf8.starts(with: "p=".utf8) {
             _ = attributes.takePart()
         }
         let proofPart = attributes.remainder
-        guard let proof = Base64.bytes(try attributes.take("p")), attributes.remainder.isEmpty else {
+        guard let proof = Base64.bytes(try attributes.consumeAttribute("p")), attributes.remainder.isEmpty
+        else {
             throw ScramMessageError("the proof is malformed")
         }
         self.proof = proof
@@ -229,10 +230,10 @@ enum ScramServerFinal: Hashable {
     init(parsing bytes: [UInt8]) throws(ScramMessageError) {
         var attributes = try ScramAttributes(bytes)
         if attributes.remainder.utf8.starts(with: "e=".utf8) {
-            self = .error(try attributes.take("e"))
+            self = .error(try attributes.consumeAttribute("e"))
             return
         }
-        guard let signature = Base64.bytes(try attributes.take("v")) else {
+        guard let signature = Base64.bytes(try attributes.consumeAttribute("v")) else {
             throw ScramMessageError("the server's signature is malformed")
         }
         self = .signature(signature)

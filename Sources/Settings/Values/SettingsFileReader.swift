@@ -24,7 +24,7 @@ struct SettingsFileReader {
         for (name, property) in properties { last[name] = property }
         for (name, property) in properties where errors.count + unknownCount < Self.maximumMessageCount {
             guard let counting = last[name], counting.line != property.line else {
-                take(name, property)
+                readProperty(name, property)
                 continue
             }
             if counting.value != property.value {
@@ -41,7 +41,7 @@ struct SettingsFileReader {
         result.warnings.append(SettingWarning(kind, name: name, line: property.line, reason: reason))
     }
 
-    private mutating func take(_ name: String, _ property: JavaProperty) {
+    private mutating func readProperty(_ name: String, _ property: JavaProperty) {
         // The line is a comment that begins with an invisible character.
         if name.hasPrefix("#") || name.hasPrefix("!") { return }
         if name == BrokerSettings.brokerID.name, trimmed(property.value) == "-1" {

@@ -10,7 +10,7 @@ extension SettingValues {
     /// the general one.
     public func tlsTexts(listener: String) -> [String: TLSSettingText] {
         var result: [String: TLSSettingText] = [:]
-        func take<Value>(_ setting: BrokerSetting<Value>) {
+        func collectText<Value>(_ setting: BrokerSetting<Value>) {
             let own = ListenerSetting.name(setting.name, listener: listener)
             for name in [own, setting.name] {
                 guard result[setting.name] == nil, let text = text(name), !text.isEmpty || name == own else {
@@ -19,19 +19,19 @@ extension SettingValues {
                 result[setting.name] = TLSSettingText(name: name, text: text)
             }
         }
-        take(BrokerSettings.keystoreType)
-        take(BrokerSettings.keystoreLocation)
-        take(BrokerSettings.keystorePassword)
-        take(BrokerSettings.keystoreKey)
-        take(BrokerSettings.keystoreChain)
-        take(BrokerSettings.keyPassword)
-        take(BrokerSettings.truststoreType)
-        take(BrokerSettings.truststoreLocation)
-        take(BrokerSettings.truststorePassword)
-        take(BrokerSettings.truststoreCertificates)
-        take(BrokerSettings.tlsVersions)
-        take(BrokerSettings.newestTLSVersion)
-        take(BrokerSettings.cipherSuites)
+        collectText(BrokerSettings.keystoreType)
+        collectText(BrokerSettings.keystoreLocation)
+        collectText(BrokerSettings.keystorePassword)
+        collectText(BrokerSettings.keystoreKey)
+        collectText(BrokerSettings.keystoreChain)
+        collectText(BrokerSettings.keyPassword)
+        collectText(BrokerSettings.truststoreType)
+        collectText(BrokerSettings.truststoreLocation)
+        collectText(BrokerSettings.truststorePassword)
+        collectText(BrokerSettings.truststoreCertificates)
+        collectText(BrokerSettings.tlsVersions)
+        collectText(BrokerSettings.newestTLSVersion)
+        collectText(BrokerSettings.cipherSuites)
         // Always include this setting: an empty value turns off host name verification.
         let check = read(BrokerSettings.hostNameCheck, listener: listener)
         result[BrokerSettings.hostNameCheck.name] = TLSSettingText(

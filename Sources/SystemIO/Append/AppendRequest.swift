@@ -59,7 +59,7 @@ final class AppendRequestPool {
     }
 
     /// - Returns: the subscript of an empty place.
-    func take() -> Int {
+    func acquireSlot() -> Int {
         if let index = free.popLast() { return Int(index) }
         invariant(places.count < Self.maximumCount, "\(places.count) requests pending in one append queue")
         places.append(AppendRequest())
@@ -96,7 +96,7 @@ final class AppendRequestPool {
         guard let file = file as? PosixFile else {
             invariantFailed("\(file.path) is not a file of the kernel's: it belongs to another append queue")
         }
-        let index = take()
+        let index = acquireSlot()
         places[index].file = file
         if let slices {
             places[index].slices = slices

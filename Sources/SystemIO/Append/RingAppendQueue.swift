@@ -270,7 +270,7 @@ public final class RingAppendQueue: AppendQueue {
             let count = ring.drain(into: completions)
             var number = 0
             while number < count {
-                delivered += take(completions[number])
+                delivered += handleCompletion(completions[number])
                 number += 1
             }
             left -= max(count, 1)
@@ -279,7 +279,7 @@ public final class RingAppendQueue: AppendQueue {
         return delivered
     }
 
-    private func take(_ completion: RingCompletion) -> Int {
+    private func handleCompletion(_ completion: RingCompletion) -> Int {
         let index = Int(completion.userData & 0xFFFF_FFFF)
         let generation = UInt32(completion.userData >> 32) & AppendRequestPool.generationMask
         guard let step = Step(rawValue: completion.userData >> 56), index < requests.places.count,

@@ -193,8 +193,8 @@ struct SharedReceiveMemory {
         if let current, current.byteCount - filled >= Self.leastByteCount { return (current, filled) }
         // Where memory is scarce, as much as whoever waits for some is told of.
         guard
-            let fresh = pool.take(byteCount: Self.bufferByteCount)
-                ?? pool.take(byteCount: Self.leastByteCount)
+            let fresh = pool.acquire(byteCount: Self.bufferByteCount)
+                ?? pool.acquire(byteCount: Self.leastByteCount)
         else { return nil }
         current = fresh
         filled = 0

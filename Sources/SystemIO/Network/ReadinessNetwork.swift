@@ -152,7 +152,7 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         let known = ready.count
         var number = 0
         while number < count {
-            take(poller.event(number))
+            handleEvent(poller.event(number))
             number += 1
         }
         serveReady(known)
@@ -177,7 +177,7 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         }
     }
 
-    private func take(_ event: PollEvent) {
+    private func handleEvent(_ event: PollEvent) {
         let channel = ChannelID(
             index: UInt32(truncatingIfNeeded: event.number),
             generation: UInt32(truncatingIfNeeded: event.number >> 32))

@@ -123,12 +123,13 @@ public final class WorkerThreads: @unchecked Sendable {
             var started: [JoinableThread] = []
             for _ in 0..<max(min(threads, count) - 1, 0) {
                 // Where no more threads can be had, those that there are do it all.
-                guard let thread = try? PosixThread(name: name, { turns.take(count, escaping) }) else {
+                guard let thread = try? PosixThread(name: name, { turns.runRemaining(count, escaping) })
+                else {
                     break
                 }
                 started.append(JoinableThread(thread))
             }
-            turns.take(count, escaping)
+            turns.runRemaining(count, escaping)
             for thread in started { thread.join() }
         }
     }
@@ -137,7 +138,7 @@ public final class WorkerThreads: @unchecked Sendable {
     private final class Turns: Sendable {
         private let next = Atomic<Int>(0)
 
-        func take(_ count: Int, _ body: @Sendable (Int) -> Void) {
+        func runRemaining(_ count: Int, _ body: @Sendable (Int) -> Void) {
             while true {
                 let number = next.add(1, ordering: .relaxed).oldValue
                 if number >= count { return }

@@ -27,7 +27,7 @@ public enum ByteCountText {
     /// Reads a number with or without a unit. Fractions of a byte are rounded.
     public static func read(_ text: String) throws(QuantityError) -> Int64 {
         var typed = try TypedText(text, expected: expected)
-        guard let number = try DecimalNumber.take(from: &typed) else { throw .malformed(expected: expected) }
+        guard let number = try DecimalNumber.parse(from: &typed) else { throw .malformed(expected: expected) }
         typed.skipSpaces()
         let unit = typed.takeLetters()
         guard typed.isEmpty else { throw .malformed(expected: expected) }

@@ -12,7 +12,7 @@ struct DecimalNumber {
 
     /// Takes a number from the beginning of `text`.
     /// - Returns: nil where none begins there.
-    static func take(from text: inout TypedText) throws(QuantityError) -> DecimalNumber? {
+    static func parse(from text: inout TypedText) throws(QuantityError) -> DecimalNumber? {
         guard let first = text.next else { return nil }
         let startsWithPoint = first == UInt8(ascii: ".") && text.afterNext.map(TypedText.isDigit) ?? false
         guard TypedText.isDigit(first) || startsWithPoint else { return nil }
@@ -87,8 +87,8 @@ struct DecimalNumber {
         guard text.next == UInt8(ascii: "e") else { return }
         var rest = text
         rest.rest.removeFirst()
-        let isNegative = rest.take("-")
-        if !isNegative { _ = rest.take("+") }
+        let isNegative = rest.consumeCharacter("-")
+        if !isNegative { _ = rest.consumeCharacter("+") }
         let digits = rest.takeDigits()
         if digits.isEmpty { return }
         text = rest
@@ -135,8 +135,8 @@ public enum WholeNumberText {
     public static func parse(_ text: String) -> Int? {
         if let number = Int(text) { return number }
         guard var typed = try? TypedText(text, expected: "") else { return nil }
-        let isNegative = typed.take("-")
-        guard let number = try? DecimalNumber.take(from: &typed), typed.isEmpty, let whole = number.whole
+        let isNegative = typed.consumeCharacter("-")
+        guard let number = try? DecimalNumber.parse(from: &typed), typed.isEmpty, let whole = number.whole
         else {
             return nil
         }

@@ -47,12 +47,12 @@ public enum DurationText {
 
     static func nanoseconds(_ text: TypedText) throws(QuantityError) -> Int64 {
         var text = text
-        if text.take("p") { return try nanoseconds(ofISO: text) }
+        if text.consumeCharacter("p") { return try nanoseconds(ofISO: text) }
         var total: Int64 = 0
         var lastUnit = Int64.max
         repeat {
             let start = text.rest
-            guard let number = try DecimalNumber.take(from: &text) else {
+            guard let number = try DecimalNumber.parse(from: &text) else {
                 throw .malformed(expected: expected)
             }
             let digits = String(decoding: start.dropLast(text.rest.count), as: UTF8.self)
@@ -70,7 +70,7 @@ public enum DurationText {
             let sum = number.multiplied(by: unit).map { total.addingReportingOverflow($0) }
             guard let sum, !sum.overflow else { throw .tooLarge(limit: largest) }
             total = sum.partialValue
-            _ = text.take(",")
+            _ = text.consumeCharacter(",")
             text.skipSpaces()
         } while !text.isEmpty
         return total

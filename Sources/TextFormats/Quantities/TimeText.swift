@@ -17,7 +17,7 @@ public enum TimeText {
     public static func milliseconds(_ text: String, now: Int64) throws(QuantityError) -> Int64 {
         if let number = Int64(text) { return number }
         var typed = try TypedText(text, expected: expected)
-        if typed.take("@") { return try seconds(typed) }
+        if typed.consumeCharacter("@") { return try seconds(typed) }
         if let difference = try difference(typed) {
             let (time, overflows) = now.addingReportingOverflow(difference)
             if overflows { throw .tooLarge(limit: "\(Int64.max) ms") }
@@ -35,8 +35,8 @@ public enum TimeText {
     /// Seconds since 1970, as `date +%s` prints them, perhaps with a fraction.
     private static func seconds(_ text: TypedText) throws(QuantityError) -> Int64 {
         var text = text
-        let isNegative = text.take("-")
-        guard let number = try DecimalNumber.take(from: &text), text.isEmpty else {
+        let isNegative = text.consumeCharacter("-")
+        guard let number = try DecimalNumber.parse(from: &text), text.isEmpty else {
             throw .malformed(expected: expected)
         }
         guard let milliseconds = number.multiplied(by: 1000) else {
@@ -49,12 +49,12 @@ public enum TimeText {
     private static func difference(_ text: TypedText) throws(QuantityError) -> Int64? {
         var text = text
         var sign: Int64 = -1
-        var isRelative = text.take(word: "now")
+        var isRelative = text.accept(word: "now")
         text.skipSpaces()
         if isRelative && text.isEmpty { return 0 }
-        if text.take("+") || (!isRelative && text.take(word: "in")) {
+        if text.consumeCharacter("+") || (!isRelative && text.accept(word: "in")) {
             (sign, isRelative) = (1, true)
-        } else if text.take("-") {
+        } else if text.consumeCharacter("-") {
             isRelative = true
         }
         text.skipSpaces()
@@ -88,7 +88,9 @@ private struct CalendarTimeReader {
     init(text: TypedText) {
         self.text = text
         // Kafka's log files have times in brackets.
-        if self.text.take("["), self.text.rest.last == UInt8(ascii: "]") { self.text.rest.removeLast() }
+        if self.text.consumeCharacter("["), self.text.rest.last == UInt8(ascii: "]") {
+            self.text.rest.removeLast()
+        }
     }
 
     private var malformed: QuantityError { .malformed(expected: TimeText.expected) }
@@ -161,7 +163,9 @@ private struct CalendarTimeReader {
     /// Takes the part behind the year of an ISO date, and the T that leads to the time.
     private mutating func takeMonthAndDay() throws(QuantityError) {
         let month = text.takeDigits()
-        guard month.count <= 2, text.take("-") || text.take("/"), self.month == nil, day == nil else {
+        guard month.count <= 2, text.consumeCharacter("-") || text.consumeCharacter("/"), self.month == nil,
+            day == nil
+        else {
             throw malformed
         }
         let day = text.takeDigits()
@@ -184,7 +188,7 @@ private struct CalendarTimeReader {
             }
         } else {
             parts = [first]
-            while parts.count < 3, text.take(":") { parts.append(text.takeDigits()) }
+            while parts.count < 3, text.consumeCharacter(":") { parts.append(text.takeDigits()) }
         }
         let numbers = parts.map(number)
         guard (2...3).contains(parts.count), parts.dropFirst().allSatisfy({ $0.count == 2 }), numbers[0] < 24,
@@ -192,7 +196,7 @@ private struct CalendarTimeReader {
         else { throw malformed }
         var time = (numbers[0] * 60 + numbers[1]) * 60_000 + (parts.count == 3 ? numbers[2] * 1000 : 0)
         let isFraction = text.afterNext.map(TypedText.isDigit) ?? false
-        if parts.count == 3, isFraction, text.take(".") || text.take(",") {
+        if parts.count == 3, isFraction, text.consumeCharacter(".") || text.consumeCharacter(",") {
             let fraction = text.takeDigits()
             guard fraction.count <= 9 else { throw malformed }
             // Cut to milliseconds.
@@ -203,13 +207,13 @@ private struct CalendarTimeReader {
 
     /// Takes the offset of a zone: `+05:30`, `+0530`, `+05`, `-3`.
     private mutating func takeOffset() throws(QuantityError) {
-        let isWest = text.take("-")
-        if !isWest { _ = text.take("+") }
+        let isWest = text.consumeCharacter("-")
+        if !isWest { _ = text.consumeCharacter("+") }
         var hours = text.takeDigits()
         var minutes: ArraySlice<UInt8> = []
         if hours.count > 2 {
             (hours, minutes) = (hours.dropLast(2), hours.suffix(2))
-        } else if text.take(":") {
+        } else if text.consumeCharacter(":") {
             minutes = text.takeDigits()
             if minutes.count != 2 { throw malformed }
         }

@@ -41,14 +41,14 @@ struct TypedText {
     mutating func skipSpaces() { rest = rest.drop { $0 == 0x20 } }
 
     /// Passes over a character if it is next.
-    mutating func take(_ character: Unicode.Scalar) -> Bool {
+    mutating func consumeCharacter(_ character: Unicode.Scalar) -> Bool {
         guard rest.first == UInt8(ascii: character) else { return false }
         rest.removeFirst()
         return true
     }
 
     /// Passes over a word if it is next and no letter follows.
-    mutating func take(word: String) -> Bool {
+    mutating func accept(word: String) -> Bool {
         let count = word.utf8.count
         guard rest.starts(with: word.utf8), !(rest.dropFirst(count).first.map(Self.isLetter) ?? false) else {
             return false

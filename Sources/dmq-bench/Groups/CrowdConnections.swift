@@ -28,7 +28,7 @@ final class CrowdConnections {
     /// All members ask, as many at once as their connections may, and all are answered.
     func askAll<Member, Request: RequestMessage>(
         _ members: inout [Member], version: Int16, _ request: (Member) -> Request,
-        _ take: (inout Member, Request.Response) throws -> Void
+        _ handleResponse: (inout Member, Request.Response) throws -> Void
     ) throws {
         let wave = connections.count * (connections.count == members.count ? 1 : Self.depth)
         for first in stride(from: 0, to: members.count, by: wave) {
@@ -38,7 +38,7 @@ final class CrowdConnections {
             }
             for number in range {
                 let connection = connections[number % connections.count]
-                try take(&members[number], try connection.receive(Request.self, version: version))
+                try handleResponse(&members[number], try connection.receive(Request.self, version: version))
             }
         }
     }

@@ -25,10 +25,10 @@ struct ReadingRange {
         for time in times {
             let wanted = partitions.filter { positions[$0] == .timestamp(time) }
             let found = try await client.availableOffsets(wanted, .timestamp(time), isolation: isolation)
-            timed.merge(unavailable.take(found)) { _, new in new }
+            timed.merge(unavailable.separateErrors(found)) { _, new in new }
         }
-        let last = unavailable.take(try await lasts)
-        let first = unavailable.take(try await firsts)
+        let last = unavailable.separateErrors(try await lasts)
+        let first = unavailable.separateErrors(try await firsts)
         for (partition, position) in positions {
             guard let end = last[partition]?.offset, let begin = first[partition]?.offset,
                 unavailable.errors[partition] == nil

@@ -71,7 +71,7 @@ struct GroupReport {
         }
         let all = Set(stored.keys).union(readers.keys).inOrder()
         let existing = try await ExistingPartitions(all, admin).existing
-        let ends = unavailable.take(try await client.availableOffsets(existing, .latest))
+        let ends = unavailable.separateErrors(try await client.availableOffsets(existing, .latest))
         let lines = all.map { partition in
             Line(
                 partition: partition, committed: stored[partition]?.offset, end: ends[partition]?.offset,

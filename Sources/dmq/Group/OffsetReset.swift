@@ -122,11 +122,12 @@ struct OffsetReset {
     ) async throws -> [Change] {
         let client = self.client
         async let nexts = client.availableOffsets(all, .latest)
-        let first = unavailable.take(try await client.availableOffsets(all, .earliest))
-        let next = unavailable.take(try await nexts)
+        let first = unavailable.separateErrors(try await client.availableOffsets(all, .earliest))
+        let next = unavailable.separateErrors(try await nexts)
         var timed: [TopicPartition: FoundOffset] = [:]
         if let time = target.lookupTimestamp {
-            timed = unavailable.take(try await client.availableOffsets(Array(next.keys), .timestamp(time)))
+            timed = unavailable.separateErrors(
+                try await client.availableOffsets(Array(next.keys), .timestamp(time)))
         }
         return all.compactMap { partition in
             target.change(

@@ -79,8 +79,8 @@ struct TopicReport {
         }
         let client = self.client
         async let nexts = client.availableOffsets(partitions, .latest)
-        let first = unavailable.take(try await client.availableOffsets(partitions, .earliest))
-        return Ends(first: first, next: unavailable.take(try await nexts))
+        let first = unavailable.separateErrors(try await client.availableOffsets(partitions, .earliest))
+        return Ends(first: first, next: unavailable.separateErrors(try await nexts))
     }
 
     private func show(

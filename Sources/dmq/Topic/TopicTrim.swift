@@ -68,11 +68,12 @@ struct TopicTrim {
         var unavailable = Unavailable()
         let client = self.client
         async let lasts = client.availableOffsets(partitions, .latest)
-        let first = unavailable.take(try await client.availableOffsets(partitions, .earliest))
-        let last = unavailable.take(try await lasts)
+        let first = unavailable.separateErrors(try await client.availableOffsets(partitions, .earliest))
+        let last = unavailable.separateErrors(try await lasts)
         var timed: [TopicPartition: FoundOffset] = [:]
         if case .time(let time) = target {
-            timed = unavailable.take(try await client.availableOffsets(Array(last.keys), .timestamp(time)))
+            timed = unavailable.separateErrors(
+                try await client.availableOffsets(Array(last.keys), .timestamp(time)))
         }
         var offsets: [TopicPartition: Offset] = [:]
         for partition in partitions where unavailable.errors[partition] == nil {
@@ -81,7 +82,7 @@ struct TopicTrim {
             if offset > begin { offsets[partition] = offset }
         }
         if !command.flag("dry-run") && !offsets.isEmpty {
-            let deleted = unavailable.take(try await admin.deleteRecords(offsets))
+            let deleted = unavailable.separateErrors(try await admin.deleteRecords(offsets))
             offsets = deleted
         }
         try show(offsets, first)

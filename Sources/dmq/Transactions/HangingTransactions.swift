@@ -27,7 +27,7 @@ struct HangingTransactions {
         let now = SystemClock().wallClockMilliseconds()
         var unavailable = Unavailable()
         let partitions = try await partitions(choice, admin)
-        let producers = unavailable.take(try await admin.describeProducers(of: partitions))
+        let producers = unavailable.separateErrors(try await admin.describeProducers(of: partitions))
         let suspects = producers.values.joined().filter {
             $0.transactionStart != nil && now.subtractingSaturated($0.lastTimestamp) >= oldest
         }

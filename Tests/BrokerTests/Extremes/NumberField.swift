@@ -81,7 +81,7 @@ struct FieldReplacer {
         var tags: [Int: [UInt8]] = [:]
         for _ in 0..<varint() {
             let tag = varint()
-            tags[tag] = take(varint())
+            tags[tag] = consumeBytes(varint())
         }
         if let field = present.first(where: { $0.name == path?.first }), let tag = field.tag {
             let old = tags[tag] ?? RandomMessage.defaultBytes(of: field, message, version)
@@ -103,7 +103,7 @@ struct FieldReplacer {
             for index in 0..<max(count, 0) { result += scalar(element, index == 0 ? path : nil) }
             return result
         case .structure where field.nullable?.contains(version) == true:
-            let presence = take(1)
+            let presence = consumeBytes(1)
             if presence == [1] { return presence + scalar(field.type, path) }
             return path.map { [1] + filled(field.type, $0) } ?? presence
         default: return scalar(field.type, path)
@@ -123,22 +123,22 @@ struct FieldReplacer {
     private mutating func scalar(_ type: FieldType, _ path: Path?) -> [UInt8] {
         let old: [UInt8]
         switch type {
-        case .bool, .int8: old = take(1)
-        case .int16, .uint16: old = take(2)
-        case .int32: old = take(4)
-        case .int64, .float64: old = take(8)
-        case .uuid: old = take(16)
+        case .bool, .int8: old = consumeBytes(1)
+        case .int16, .uint16: old = consumeBytes(2)
+        case .int32: old = consumeBytes(4)
+        case .int64, .float64: old = consumeBytes(8)
+        case .uuid: old = consumeBytes(16)
         case .string, .bytes, .records:
             let byteCount = type == .string ? 2 : 4
             let count = length(byteCount: byteCount)
-            old = bytes(ofLength: count, byteCount: byteCount) + take(max(count, 0))
+            old = bytes(ofLength: count, byteCount: byteCount) + consumeBytes(max(count, 0))
         case .structure(let name): return message.structure(name).map { structure($0, path) } ?? []
         case .array: old = []
         }
         return path == nil ? old : replacement
     }
 
-    private mutating func take(_ count: Int) -> [UInt8] {
+    private mutating func consumeBytes(_ count: Int) -> [UInt8] {
         defer { rest = rest.dropFirst(count) }
         return Array(rest.prefix(count))
     }
@@ -151,7 +151,7 @@ struct FieldReplacer {
     /// -1 for null.
     private mutating func length(byteCount: Int) -> Int {
         if isFlexible { return varint() - 1 }
-        let bytes = take(byteCount)
+        let bytes = consumeBytes(byteCount)
         return bytes[0] == 0xFF ? -1 : bytes.reduce(0) { $0 << 8 | Int($1) }
     }
 

@@ -41,7 +41,7 @@ struct MirroredRecords {
                     let number = identity(header)
                     while all.count < header.nextOffset.rawValue { all.append(number) }
                 } else {
-                    try take(batch, header)
+                    try recordBatch(batch, header)
                 }
             }
             // Nothing would be read in the next round either.
@@ -50,7 +50,7 @@ struct MirroredRecords {
         return nil
     }
 
-    private mutating func take(_ batch: RawSpan, _ header: RecordBatchHeader) throws {
+    private mutating func recordBatch(_ batch: RawSpan, _ header: RecordBatchHeader) throws {
         let records = try RecordBatch.records(of: batch, header: header, decompressor: Decompressor())
         for record in records where record.offset.rawValue >= all.count {
             let offset = Int(record.offset.rawValue)

@@ -11,19 +11,19 @@ final class PartitionReader {
     /// Everything was read that could be.
     var isAtEnd: Bool { stableOffset >= .zero && position >= stableOffset }
     private unowned let client: SimulatedClient
-    private let take: (_ record: Int, _ offset: Int64) -> Void
+    private let onRecord: (_ record: Int, _ offset: Int64) -> Void
     private var isAsking = false
     /// For the report of a failure.
     private(set) var lastCode = ErrorCode.none
 
     init(
         _ partition: Int, from position: Offset, _ client: SimulatedClient,
-        take: @escaping (_ record: Int, _ offset: Int64) -> Void
+        onRecord: @escaping (_ record: Int, _ offset: Int64) -> Void
     ) {
         self.partition = partition
         self.position = position
         self.client = client
-        self.take = take
+        self.onRecord = onRecord
     }
 
     /// Only another answer tells whether everything is read.
@@ -49,7 +49,7 @@ final class PartitionReader {
         client.ask(request, 11...12, of: leader) { [self] answer in
             isAsking = false
             if let answer, let part = answer.body.responses.first?.partitions.first {
-                take(part, answer.frame.bytes)
+                handlePartitionData(part, answer.frame.bytes)
             } else {
                 client.findLeaders()
             }
@@ -83,7 +83,7 @@ final class PartitionReader {
         }
     }
 
-    private func take(_ part: FetchResponse.PartitionData, _ frame: RawSpan) {
+    private func handlePartitionData(_ part: FetchResponse.PartitionData, _ frame: RawSpan) {
         lastCode = part.errorCode
         switch part.errorCode {
         case .none: break
@@ -99,7 +99,7 @@ final class PartitionReader {
         stableOffset = part.lastStableOffset
         guard let range = part.records?.range else { return }
         do {
-            try take(frame.extracting(range), AbortedTransactions(part.abortedTransactions ?? []))
+            try readBatches(frame.extracting(range), AbortedTransactions(part.abortedTransactions ?? []))
         } catch {
             // Another replica has the records; the disk with the damaged ones is replaced.
             if client.simulation.servers.contains(where: \.isDamaged) { return client.findLeaders() }
@@ -107,7 +107,7 @@ final class PartitionReader {
         }
     }
 
-    private func take(_ bytes: RawSpan, _ aborted: AbortedTransactions) throws {
+    private func readBatches(_ bytes: RawSpan, _ aborted: AbortedTransactions) throws {
         var filter = aborted
         var start = 0
         while bytes.byteCount - start >= RecordBatchHeader.byteCount {
@@ -129,7 +129,7 @@ final class PartitionReader {
                         client.simulation.fail("partition \(partition): a record without a number")
                         continue
                     }
-                    take(number, record.offset.rawValue)
+                    onRecord(number, record.offset.rawValue)
                 }
             }
             position = max(position, header.nextOffset)

@@ -188,7 +188,7 @@ final class ReplicationSimulation {
                     [self] response in
                     send(from: leader.id, to: follower.id) { [self] in
                         schedule(follower, after: 0) { [self] in
-                            follower.replicas.take(response, to: request, now: now)
+                            follower.replicas.handleFetchResponse(response, to: request, now: now)
                         }
                     }
                 }

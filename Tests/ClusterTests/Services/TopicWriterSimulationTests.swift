@@ -1,4 +1,5 @@
 import RecordFormat
+import SimulationSeeds
 import Testing
 
 @testable import Broker
@@ -51,7 +52,7 @@ private final class WritingServer {
 struct TopicWriterSimulationTests {
     @Test("none that is acknowledged is lost or out of order, and none is written twice")
     func faults() throws {
-        for seed in simulationSeeds(debug: 2, release: 6) {
+        for seed in Seeds.range(debug: 2, release: 6) {
             let simulation = try ClusterSimulation(
                 seed: seed, faults: [.kill, .stop, .reset, .repeatRequests, .moveLeader])
             let servers = simulation.servers.map { WritingServer($0, simulation) }

@@ -200,7 +200,7 @@ final class CoordinationUsers {
 
     private func read(_ name: String, _ user: User, _ controller: Controller) {
         let begin = tick()
-        func take(_ result: Result<KeyImage?, CommandRefusal>) {
+        func recordRead(_ result: Result<KeyImage?, CommandRefusal>) {
             noteAnswer(user)
             guard case .success(let key) = result else { return }
             user.versions[name] = key?.version ?? 0
@@ -209,9 +209,9 @@ final class CoordinationUsers {
         }
         // What is decided is not known to hold yet.
         if readsCarelessly {
-            return controller.submit(CarelessRead(name: name), decided: take) { _ in }
+            return controller.submit(CarelessRead(name: name), decided: recordRead) { _ in }
         }
-        controller.submit(ReadMetadata { $0.coordination.keys[name] }, completion: take)
+        controller.submit(ReadMetadata { $0.coordination.keys[name] }, completion: recordRead)
     }
 
     private func put(_ name: String, _ session: SessionID?, _ user: User, _ controller: Controller) {

@@ -150,7 +150,7 @@ final class AuthenticationGate {
         _ authentication: ConnectionAuthentication
     ) {
         do throws(SaslFailure) {
-            let answer = try authentication.take(request.authBytes, now: now)
+            let answer = try authentication.evaluateToken(request.authBytes, now: now)
             if answer.milliseconds != nil { state.noteAuthentication(context.connection) }
             context.respond(
                 SaslAuthenticateResponse(
@@ -171,7 +171,7 @@ final class AuthenticationGate {
         _ authentication: ConnectionAuthentication
     ) {
         do throws(SaslFailure) {
-            let answer = try authentication.take(token, now: now)
+            let answer = try authentication.evaluateToken(token, now: now)
             if answer.milliseconds != nil { state.noteAuthentication(ticket.connection) }
             ticket.complete(copying: answer.token.span.bytes)
         } catch {

@@ -124,7 +124,9 @@ final class ConnectionAuthentication {
     /// Takes a client's token.
     /// - Returns: the server's token, and the time for which the session lasts when the client has
     ///   authenticated; 0: without end.
-    func take(_ token: [UInt8], now: UInt64) throws(SaslFailure) -> (token: [UInt8], milliseconds: Int64?) {
+    func evaluateToken(_ token: [UInt8], now: UInt64) throws(SaslFailure) -> (
+        token: [UInt8], milliseconds: Int64?
+    ) {
         guard let mechanism else { throw SaslFailure("no mechanism was chosen") }
         let isRenewal = principal != nil
         do throws(SaslFailure) {

@@ -17,7 +17,7 @@ final class ScramUsers: Sendable {
 
     private let startup = Locked(Startup())
 
-    func take(_ new: Startup) { startup.withLock { $0 = new } }
+    func setStartup(_ new: Startup) { startup.withLock { $0 = new } }
 
     /// The users that count now.
     func credentials(_ core: LaneCore) -> CredentialsImage {

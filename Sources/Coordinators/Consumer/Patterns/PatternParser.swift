@@ -39,13 +39,13 @@ struct PatternParser {
 
     private var next: UInt8? { place < text.count ? text[place] : nil }
 
-    private mutating func take() throws(PatternError) -> UInt8 {
+    private mutating func consumeByte() throws(PatternError) -> UInt8 {
         guard let byte = next else { throw .unexpectedEnd }
         place += 1
         return byte
     }
 
-    private mutating func take(_ expected: StaticString) -> Bool {
+    private mutating func consumePrefix(_ expected: StaticString) -> Bool {
         let bytes = Array("\(expected)".utf8)
         guard text[place...].starts(with: bytes) else { return false }
         place += bytes.count
@@ -61,14 +61,14 @@ struct PatternParser {
         if depth > Self.depthLimit { throw .tooDeep }
         defer { depth -= 1 }
         var branches = [try sequence()]
-        while take("|") { branches.append(try sequence()) }
+        while consumePrefix("|") { branches.append(try sequence()) }
         return branches.count == 1 ? branches[0] : .choice(branches)
     }
 
     private mutating func sequence() throws(PatternError) -> PatternNode {
         var nodes: [PatternNode] = []
         while let byte = next, byte != UInt8(ascii: "|"), byte != UInt8(ascii: ")") {
-            if take("\\Q") {
+            if consumePrefix("\\Q") {
                 quoted(&nodes)
                 // A repetition operator after \Q...\E applies only to the last quoted character.
                 if let last = nodes.popLast() { nodes.append(try repeated(last)) }
@@ -82,7 +82,7 @@ struct PatternParser {
 
     /// Parses the text after \Q as literal bytes, up to \E.
     private mutating func quoted(_ nodes: inout [PatternNode]) {
-        while place < text.count && !take("\\E") {
+        while place < text.count && !consumePrefix("\\E") {
             nodes.append(literal(text[place]))
             place += 1
         }
@@ -94,7 +94,7 @@ struct PatternParser {
 
     private mutating func atom() throws(PatternError) -> PatternNode {
         let start = place
-        let byte = try take()
+        let byte = try consumeByte()
         switch byte {
         case UInt8(ascii: "("): return try group()
         case UInt8(ascii: "["): return try bracket()
@@ -120,24 +120,26 @@ struct PatternParser {
     private mutating func repeated(_ atom: PatternNode) throws(PatternError) -> PatternNode {
         let start = place
         let bounds: (Int, Int?)
-        if take("*") {
+        if consumePrefix("*") {
             bounds = (0, nil)
-        } else if take("+") {
+        } else if consumePrefix("+") {
             bounds = (1, nil)
-        } else if take("?") {
+        } else if consumePrefix("?") {
             bounds = (0, 1)
         } else if let counted = counts() {
             bounds = counted
         } else {
             return atom
         }
-        _ = take("?")
+        _ = consumePrefix("?")
         let (least, most) = bounds
         guard least <= Self.repetitionLimit, most.map({ $0 <= Self.repetitionLimit && $0 >= least }) ?? true
         else { throw .badRepetition(quote(from: start)) }
         // Refuse stacked repetitions such as x*+, which have a different meaning in other regex dialects.
         let end = place
-        if take("*") || take("+") || take("?") || counts() != nil { throw .badRepetition(quote(from: start)) }
+        if consumePrefix("*") || consumePrefix("+") || consumePrefix("?") || counts() != nil {
+            throw .badRepetition(quote(from: start))
+        }
         place = end
         return .repetition(atom, least: least, most: most)
     }
@@ -145,17 +147,17 @@ struct PatternParser {
     /// Parses {n}, {n,} or {n,m}. For anything else returns nil and consumes nothing: the brace is a literal.
     private mutating func counts() -> (Int, Int?)? {
         let start = place
-        guard take("{"), let least = number() else {
+        guard consumePrefix("{"), let least = number() else {
             place = start
             return nil
         }
-        if take("}") { return (least, least) }
-        guard take(",") else {
+        if consumePrefix("}") { return (least, least) }
+        guard consumePrefix(",") else {
             place = start
             return nil
         }
-        if take("}") { return (least, nil) }
-        guard let most = number(), take("}") else {
+        if consumePrefix("}") { return (least, nil) }
+        guard let most = number(), consumePrefix("}") else {
             place = start
             return nil
         }
@@ -175,8 +177,8 @@ struct PatternParser {
 
     private mutating func group() throws(PatternError) -> PatternNode {
         let outer = flags
-        if take("?") {
-            if take("P<") || take("<") {
+        if consumePrefix("?") {
+            if consumePrefix("P<") || consumePrefix("<") {
                 try groupName()
             } else if try readFlags() {
                 // Flags such as (?i) apply to the rest of the enclosing group.
@@ -184,7 +186,7 @@ struct PatternParser {
             }
         }
         let node = try choice()
-        guard take(")") else { throw next == nil ? .unmatchedParenthesis : .unexpectedEnd }
+        guard consumePrefix(")") else { throw next == nil ? .unmatchedParenthesis : .unexpectedEnd }
         flags = outer
         return node
     }
@@ -192,7 +194,7 @@ struct PatternParser {
     private mutating func groupName() throws(PatternError) {
         let start = place
         while let byte = next, ByteSet.word.contains(byte) { place += 1 }
-        guard place > start, take(">") else {
+        guard place > start, consumePrefix(">") else {
             if next != nil { place += 1 }
             throw .unsupported("(?<" + quote(from: start))
         }
@@ -204,7 +206,7 @@ struct PatternParser {
         let start = place
         var isOn = true
         while true {
-            switch try take() {
+            switch try consumeByte() {
             case UInt8(ascii: "i"): flags.foldsCase = isOn
             case UInt8(ascii: "s"): flags.dotIsAll = isOn
             // The flags m (multi-line) and U (ungreedy) have no effect, because a topic name has one line and
@@ -224,7 +226,7 @@ struct PatternParser {
 extension PatternParser {
     private mutating func escape() throws(PatternError) -> PatternNode {
         let start = place - 1
-        let byte = try take()
+        let byte = try consumeByte()
         switch byte {
         case UInt8(ascii: "A"): return .begin
         case UInt8(ascii: "z"): return .end
@@ -265,7 +267,7 @@ extension PatternParser {
     }
 
     private mutating func hexadecimal() throws(PatternError) -> UInt8? {
-        let isBraced = take("{")
+        let isBraced = consumePrefix("{")
         var value = 0
         var count = 0
         while let byte = next, let digit = Character(UnicodeScalar(byte)).hexDigitValue,
@@ -275,7 +277,7 @@ extension PatternParser {
             count += 1
             place += 1
         }
-        if isBraced && !take("}") { return nil }
+        if isBraced && !consumePrefix("}") { return nil }
         // Refuse values beyond ASCII, which no topic name contains.
         return count > 0 && (isBraced || count == 2) && value < 0x80 ? UInt8(value) : nil
     }
@@ -283,12 +285,12 @@ extension PatternParser {
     /// Parses a character class such as [a-z], after its opening bracket.
     private mutating func bracket() throws(PatternError) -> PatternNode {
         let start = place - 1
-        let isInverted = take("^")
+        let isInverted = consumePrefix("^")
         var set = ByteSet()
         var isFirst = true
         while isFirst || next != UInt8(ascii: "]") {
             isFirst = false
-            if take("[:") {
+            if consumePrefix("[:") {
                 set = set.union(try namedClass())
                 continue
             }
@@ -316,19 +318,19 @@ extension PatternParser {
     }
 
     private mutating func bracketByte(_ start: Int) throws(PatternError) -> UInt8 {
-        let byte = try take()
+        let byte = try consumeByte()
         guard byte == UInt8(ascii: "\\") else { return byte }
-        guard let value = try escaped(try take()) else { throw .unsupported(quote(from: start)) }
+        guard let value = try escaped(try consumeByte()) else { throw .unsupported(quote(from: start)) }
         return value
     }
 
     private mutating func namedClass() throws(PatternError) -> ByteSet {
         let start = place
-        let isInverted = take("^")
+        let isInverted = consumePrefix("^")
         let name = place
         while let byte = next, ByteSet.letters.contains(byte) { place += 1 }
         let found = Self.namedClasses[quote(from: name)]
-        guard let found, take(":]") else { throw .unsupported("[:" + quote(from: start)) }
+        guard let found, consumePrefix(":]") else { throw .unsupported("[:" + quote(from: start)) }
         return isInverted ? found.inverted : found
     }
 
