@@ -176,7 +176,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             if let connection = open[descriptor] { places.remove(connection) }
             return open.removeValue(forKey: descriptor)
         }
-        // Closed out here, where nobody waits for the lock.
+        // The connection is closed outside the lock, so that closing does not block other threads.
         ended?.node = nil
     }
 

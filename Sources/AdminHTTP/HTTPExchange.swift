@@ -97,8 +97,8 @@ final class HTTPExchange: @unchecked Sendable {
         return (Int(text) ?? .max) > limit
     }
 
-    /// Browsers name the page that sends a request where that may change something. Anybody's page could have
-    /// them write to a node on their user's machine.
+    /// Whether the request is cross-origin. Browsers send `Origin` with requests that may change state;
+    /// without this check any web page could write to a node on its visitor's machine.
     private static func isForeign(_ call: dmq_http_call) -> Bool {
         guard let origin = header("Origin", call) else { return false }
         guard let host = header("Host", call) else { return true }

@@ -8,9 +8,10 @@ enum OffsetQuestion {
     static let earliest: Int64 = -2
     static let latest: Int64 = -1
 
-    /// - Parameter everywhere: brokers that lead partitions which this one does not are asked too; what
-    ///   nobody answers is left out.
-    /// - Returns: for each partition that there is; the offset is -1 where no record is as young as asked.
+    /// Looks up the partitions' offsets for a timestamp with ListOffsets.
+    /// - Parameter everywhere: whether to query other brokers for the partitions that they lead. Partitions
+    ///   for which no broker answers are left out.
+    /// - Returns: an offset for each existing partition; -1 if no record has that timestamp or a later one.
     static func ask(
         _ partitions: [TopicPartition], _ timestamp: Int64, _ call: Call, everywhere: Bool = false,
         isolationLevel: Int8 = RecordEndpoints.committed

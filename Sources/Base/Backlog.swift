@@ -1,5 +1,5 @@
-/// First in, first out, in room that is used again and again: no allocation once it has grown to what is
-/// needed. Who appends sees to it that there is a limit.
+/// A FIFO queue that reuses its storage: it does not allocate once it has grown to the size needed. The queue
+/// is unbounded, so the caller must enforce a limit.
 public struct Backlog<Element> {
     @usableFromInline var room: ContiguousArray<Element?> = []
     @usableFromInline var head = 0
@@ -50,7 +50,7 @@ public struct Backlog<Element> {
         return element
     }
 
-    /// Lets go of all elements and keeps the room.
+    /// Removes all elements and keeps the capacity.
     public mutating func removeAll() {
         while removeFirst() != nil {}
     }

@@ -1,7 +1,7 @@
-/// What is to happen at which moment: a binary heap by deadline. Things of one moment come out in the order
-/// in which they went in, so that a run can be replayed.
+/// A priority queue of scheduled elements: a binary heap ordered by deadline. Elements with equal deadlines
+/// come out in insertion order, so that a run can be replayed.
 ///
-/// Nothing can be taken out of the middle. Whoever takes the earliest looks whether it still counts.
+/// Only the earliest element can be removed. The caller checks whether it was cancelled in the meantime.
 public struct DeadlineQueue<Element> {
     @usableFromInline
     struct Entry {

@@ -38,7 +38,7 @@ public final class HandLock: Sendable {
     @usableFromInline let order = Atomic<Bool>(false)
     #endif
 
-    /// Nobody holds it.
+    /// Creates an unlocked lock.
     @inlinable
     public init() {}
 

@@ -21,8 +21,7 @@ public enum CoordinateOperation: Int8, Sendable, CaseIterable {
 }
 
 extension CoordinateOperation {
-    /// Whether it may be asked for again when nobody knows whether it was done: it then ends as if it had
-    /// been done once.
+    /// Whether the operation is idempotent, so that it may be retried when its outcome is unknown.
     public var mayBeRepeated: Bool {
         switch self {
         case .beginSession, .renewSession, .readSessions, .acquireLease, .readLease, .readLeases, .readKey,

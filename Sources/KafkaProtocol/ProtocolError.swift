@@ -24,7 +24,7 @@ public struct ProtocolError: Error, Hashable, Sendable, CustomStringConvertible 
         case impossibleCount(Int)
         /// All lists together would take more memory than a message of this size may.
         case tooManyElements(Int)
-        /// All lists of the message together have more elements than whoever reads it allows.
+        /// The message's arrays together have more elements than the reader's limit allows.
         case tooManyElementsInAll(Int)
         /// Tags do not rise.
         case unorderedTag(UInt32)

@@ -9,15 +9,15 @@ public struct RequestFrame: Hashable, Sendable {
     /// Where the body begins, in bytes from the start of the frame without its length.
     public let bodyPosition: Int
 
-    /// Reads the header of a request and leaves the body as it is.
+    /// Parses the header of a request and leaves the body unparsed.
     ///
-    /// A request of a known API in a version that is not supported has a header all the same, which is what
-    /// its refusal needs. Of an unknown API only key, version and correlation ID are read: nobody can know
-    /// how its header goes on.
+    /// The header of a known API is parsed even for an unsupported version, because the error response needs
+    /// it. For an unknown API only key, version and correlation ID are read, as the layout of the rest is
+    /// unknown.
     ///
     /// - Parameters:
     ///   - frame: a frame without its length.
-    ///   - names: where the client ID is looked up instead of made.
+    ///   - names: a cache of strings, which avoids allocating the client ID.
     /// - Throws: when the header is malformed.
     public init(parsing frame: RawSpan, names: KnownNames? = nil) throws(ProtocolError) {
         var reader = try MessageReader(header: "RequestHeader", frame, version: 1, names: names)

@@ -50,7 +50,7 @@ public enum ControlRecord: Hashable, Sendable {
     case snapshotFooter
     case kraftVersion(Int16)
     case kraftVoters([KRaftVoter])
-    /// A type that came after this program. Kafka passes over such records, and so should whoever reads them.
+    /// A control record type that this version does not know. Readers should skip it, as Kafka does.
     case unknown(type: Int16)
 
     static let keyVersion: Int16 = 0

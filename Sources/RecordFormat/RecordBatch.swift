@@ -11,7 +11,7 @@ public enum RecordBatch {
         store(leaderEpoch.rawValue, at: Field.partitionLeaderEpoch, in: &batch)
     }
 
-    /// Sets who produced the batch and the number of its first record, and makes the CRC right again.
+    /// Sets the batch's producer ID, producer epoch and base sequence, and recomputes its CRC.
     public static func assign(
         producerID: ProducerID, producerEpoch: ProducerEpoch, baseSequence: SequenceNumber,
         in batch: inout MutableRawSpan

@@ -8,7 +8,7 @@ public enum AppendEvent: Sendable {
     case synced
 }
 
-/// Names a request to whoever made it; comes back with every completion of that request.
+/// A caller-chosen identifier of a request, returned with every completion of that request.
 public struct CompletionToken: RawRepresentable, Hashable, Sendable {
     public let rawValue: UInt64
     public init(rawValue: UInt64) { self.rawValue = rawValue }

@@ -1,12 +1,11 @@
 internal import Base
 internal import Synchronization
 
-/// Memory for buffers that come and go: bounded in total, and used again, because the first touch of fresh
-/// pages costs more than receiving into them.
+/// A pool of I/O buffers with a limit on their total size. Memory is reused, because faulting in fresh pages
+/// costs more than receiving into them.
 ///
-/// Any thread may take, and the last reference to a buffer may be let go of on any thread. Buffers come in
-/// size classes, four to each power of two, so that at most a fifth of one is waste; their bytes are whatever
-/// was left in them.
+/// Any thread may take or release a buffer. There are four size classes per power of two, so at most a fifth
+/// of a buffer is wasted. Buffers are not zeroed.
 public final class BufferPool: Sendable {
     /// Bytes that buffers may take up at once.
     public let limitByteCount: Int
@@ -17,11 +16,11 @@ public final class BufferPool: Sendable {
     private let state: Locked<FreeMemory>
 
     private struct FreeMemory: @unchecked Sendable {
-        // @unchecked: touched only with the mutex held; nobody else knows these pointers.
-        /// By size class.
+        // @unchecked: accessed only with the mutex held; no other references to this memory exist.
+        /// The free blocks, indexed by size class.
         var free: [ContiguousArray<UnsafeMutableRawPointer>] = Array(repeating: [], count: classCount)
         var keptBytes = 0
-        /// Called, once, when memory came back that somebody waits for.
+        /// Callbacks of callers that wait for memory; each is called once, when memory is released.
         var onRelease: [@Sendable () -> Void] = []
     }
 
@@ -93,11 +92,11 @@ public final class BufferPool: Sendable {
     }
 
     private struct Address: @unchecked Sendable {
-        // @unchecked: owned by whoever has it.
+        // @unchecked: the memory has one owner at a time, the holder of this value.
         let pointer: UnsafeMutableRawPointer
     }
 
-    /// Whether `take` would find room, if nobody else takes any.
+    /// Whether `take` would succeed now. Another thread may take the memory first.
     public func canTake(byteCount: Int) -> Bool {
         usedBytes.load(ordering: .sequentiallyConsistent) + Self.sizeClass(for: byteCount).byteCount
             <= limitByteCount

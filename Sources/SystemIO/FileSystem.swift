@@ -146,10 +146,10 @@ extension File {
     private static var bytesPerWrite: Int64 { 1 << 20 }
 }
 
-/// An open directory, for making the names in it durable. Closed with the last reference.
+/// An open directory, used to sync changes to its entries. Closed with the last reference.
 ///
-/// Whoever opens it before the first change of names needs no descriptor for the syncs after it: a process
-/// that has none left is told before anything has changed.
+/// Open it before creating, renaming or deleting entries: the syncs then need no new descriptor, so a process
+/// that is out of descriptors fails before it has changed anything.
 public protocol OpenDirectory: AnyObject, Sendable {
     /// The path that it was opened under; it follows the directory to another name.
     var path: String { get }

@@ -2,8 +2,8 @@ internal import Base
 
 /// A block of memory that the kernel reads from or writes to: of fixed size, freed with its last reference.
 ///
-/// Not synchronised: whoever holds it decides who writes. A buffer handed to an `AppendQueue` must not be
-/// written in the range handed over until that write completed.
+/// Not thread-safe: the owner must coordinate writes. A range that was submitted to an `AppendQueue` must not
+/// be modified until that write has completed.
 public final class IOBuffer: @unchecked Sendable {
     // @unchecked: the pointer and the size never change; the bytes follow the ownership rule above.
     let base: UnsafeMutableRawPointer

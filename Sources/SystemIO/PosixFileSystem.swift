@@ -39,7 +39,7 @@ public final class PosixFileSystem: FileSystem {
             case .noSuchFile:
                 guard let parent = Self.parent(of: path) else { throw error }
                 try createDirectory(parent)
-                // Somebody may create it at the same time, which is as good.
+                // Another thread or process may create it concurrently, which counts as success.
                 do {
                     _ = try SystemCall.run(.createDirectory, path) { mkdir(path, 0o755) }
                 } catch  where error.errno == .alreadyExists {}

@@ -1,11 +1,11 @@
 internal import Base
 internal import Glibc
 
-/// The one gate to the kernel: every system call of the program passes through one of these functions.
+/// Wrappers through which the program makes every system call.
 ///
-/// They read `errno` before anything else can change it, repeat a call that a signal interrupted (EINTR), and
-/// stop the process on EBADF and EFAULT, which only a bug of ours can cause: going on with a wrong descriptor
-/// or address would sooner or later write into somebody else's file. Every other error is thrown.
+/// They read `errno` before anything else can change it, retry on EINTR, and stop the process on EBADF and
+/// EFAULT, which only a bug can cause: continuing with a wrong descriptor or address could write into the
+/// wrong file. Every other error is thrown.
 ///
 /// The call itself comes in as a closure that does not escape, so that a test can script what the kernel
 /// answers; it costs nothing once inlined. No other file reads `errno`.

@@ -4,9 +4,9 @@ import LogStorage
 import RecordFormat
 import SystemIO
 
-/// One log and those who append to it: each sends its next batch when the last one was acknowledged.
+/// One log and its simulated producers. Each appends its next batch when its last one is acknowledged.
 ///
-/// Acknowledgements come in the order of the appends, so who waits stands in a ring.
+/// Acknowledgements arrive in append order, so pending appends are kept in a ring buffer.
 final class AppendLine: PartitionLogObserver {
     let log: PartitionLog
     private let isDurable: Bool
@@ -48,8 +48,8 @@ final class AppendLine: PartitionLogObserver {
         byteCount = 0
     }
 
-    /// Everyone who waits for nothing appends a batch.
-    /// - Parameter left: batches still to be appended; counted down.
+    /// Appends one batch for each producer that has no pending append.
+    /// - Parameter left: the number of batches still to append; decremented for each.
     func appendAll(_ left: inout UInt64) throws {
         while waitingCount < waiting.count, left > 0 {
             let batch = buffers[nextBuffer]

@@ -3,9 +3,9 @@ import LogStorage
 import RecordFormat
 import SystemIO
 
-/// `dmq-bench storage endure` and `check`: numbered records, appended until somebody pulls the plug, and a
-/// look afterwards whether any of those that had been reported as synced is missing. For disks and machines
-/// whose word about a sync is in doubt, and for the tests of the storage engine on real disks.
+/// `dmq-bench storage endure` appends numbered records until the power is cut; `check` then verifies that
+/// every record reported as synced has survived. Used to test whether a disk or machine honours syncs, and to
+/// test the storage engine on real disks.
 struct EndureCommand {
     private let options: StorageOptions
     private static let partition = TopicPartition(topic: "endure", partition: 0)

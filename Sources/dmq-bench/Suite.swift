@@ -87,7 +87,7 @@ enum Suite {
                 let comparison = try Comparison.run(
                     benchmark, count: options.runCount, showsTargets: !options.isSmoke, progress: progress)
                 print(options.writesJSON ? Report.json(comparison) : Report.text(comparison))
-                // Each figure is to be seen when it is there, by those who read a pipe too.
+                // Flush, so that each result appears at once even if the output is a pipe.
                 dmq_flush_output()
             } catch {
                 dmq_show("dmq-bench: \(benchmark.title): \(error)\n")

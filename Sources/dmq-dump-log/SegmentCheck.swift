@@ -152,7 +152,7 @@ struct RisingEntries<Value> {
 /// The offset index against the log: where each entry points, a batch must begin, and its offset must end a
 /// batch.
 struct OffsetIndexCheck {
-    /// Batches that were appended at once have one entry; further than this nobody appends at once.
+    /// The most batches searched for one index entry. Batches appended together share an entry.
     private static let maximumGroup = 100_000
 
     private let entries: OffsetEntries

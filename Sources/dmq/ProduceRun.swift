@@ -86,7 +86,7 @@ final class ProduceRun {
             text.take(chunk.bytes(0..<count)) { splitter.append($0) }
             try await enqueueComplete()
             if splitter.unfinishedByteCount > maximumRecordByteCount { try await refuseLongRecord() }
-            // A person who types wants each line to be sent at once.
+            // Interactive input is sent line by line, without waiting for a full batch.
             if input.isTerminal { try await producer.flush() }
         }
         text.finish { splitter.append($0) }

@@ -172,7 +172,7 @@ struct ClusterCommandTests {
         let listener = AddRaftVoterRequest.Listener(name: "CONTROLLER", host: "localhost", port: 1)
         #expect(try add(2, cluster: "another", [listener]) == .inconsistentClusterID)
         #expect(try add(2, cluster: nil, []) == .invalidRequest)
-        // Nobody answers there.
+        // No node responds at that address.
         #expect(try add(2, cluster: nil, [listener]) == .requestTimedOut)
         #expect(
             try client.ask(UnregisterBrokerRequest(brokerID: 1), version: 0).errorCode == .invalidRequest)

@@ -50,7 +50,7 @@ struct CommandTimeoutTests {
         #expect(
             try client.ask(grow("new", to: 3, timeout: timeout), version: 3).results[0].errorCode
                 == .invalidPartitions)
-        // What was sent on its way is there for whoever waits for something behind it.
+        // Commands that timed out still take effect, before any later command completes.
         #expect(try client.ask(create(["last"], timeout: 30_000), version: 7).topics[0].errorCode == .none)
         #expect(try partitionCount(client, "new") == 3)
         let gone = try client.ask(delete(["new", "nowhere"], timeout: timeout), version: 6)

@@ -159,7 +159,7 @@ struct ConsumerGroupTests {
         #expect(try ask(client, beat("a", 1)).heartbeatIntervalMilliseconds == 14_000)
         node.stop()
 
-        // Bounds that have become others hold for what is there already.
+        // After a restart, changed limits also apply to existing groups.
         node = try TestNode(
             [
                 ("group.consumer.max.heartbeat.interval.ms", "9000"),

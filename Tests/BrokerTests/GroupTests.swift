@@ -48,7 +48,7 @@ struct GroupTests {
     private func awaitCoordinator(_ client: BrokerClient) throws {
         _ = try client.ask(FindCoordinatorRequest(coordinatorKeys: ["group"]), version: 4)
         let asked = HeartbeatRequest(groupID: "group", generationID: 0, memberID: "nobody")
-        // Made on the way: first no lane leads it yet, then it reads what there is.
+        // The offsets topic is created on demand: retry until its partition has a leader and is loaded.
         while [.notCoordinator, .coordinatorLoadInProgress].contains(
             try client.ask(asked, version: 4).errorCode)
         {}

@@ -7,7 +7,7 @@ import Testing
 
 @testable import Broker
 
-/// Requests that were good until somebody changed a few bytes.
+/// Tests with valid requests in which a few bytes were corrupted.
 struct HostileRequestTests {
     /// Frames with their lengths.
     private final class Frames: RequestVisitor {
@@ -68,7 +68,7 @@ struct HostileRequestTests {
                 open.removeFirst(32)
             }
         }
-        // Who asks for votes in a later epoch costs an election, which takes a moment.
+        // A vote request with a later epoch forces an election, which takes a moment.
         var answer = try client.metadata(["others"]).topics[0].errorCode
         for _ in 0..<20 where answer != .none {
             node.advance(milliseconds: 1_000)

@@ -87,7 +87,7 @@ struct MetadataTests {
     @Test("What is no request ends the connection, with a line in the log")
     func refusals() throws {
         let node = try TestNode()
-        // An API that nobody knows; an API that is not served; a request without a body.
+        // An unknown API; an API that is not served; a request without a body.
         for bytes: [UInt8] in [
             [0, 0, 0, 8, 3, 0, 0, 0, 0, 0, 0, 1],
             [0, 0, 0, 10, 0, 4, 0, 0, 0, 0, 0, 1, 255, 255],

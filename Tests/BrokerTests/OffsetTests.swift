@@ -106,7 +106,7 @@ struct OffsetTests {
         #expect(try produce(0).baseOffset == .zero)
         #expect(try produce(6).errorCode == .outOfOrderSequenceNumber)
         let transactional = try client.ask(InitProducerIDRequest(transactionalID: "t"), version: 4)
-        // Nobody has looked for its coordinator, and the topic of coordinators is made by that.
+        // The transaction state topic does not exist yet: only FindCoordinator creates it.
         #expect(transactional.errorCode == .notCoordinator)
     }
 }

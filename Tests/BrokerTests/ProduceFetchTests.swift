@@ -202,7 +202,7 @@ struct ProduceFetchTests {
 
     @Test("read_committed stops before an open transaction")
     func isolation() throws {
-        // Nobody coordinates the transaction.
+        // Verification is off because this transaction has no coordinator.
         let node = try TestNode([("transaction.partition.verification.enable", "false")])
         let client = try node.client()
         try client.metadata(["events"])

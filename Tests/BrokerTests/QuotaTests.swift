@@ -135,7 +135,7 @@ struct QuotaTests {
         let other = try clients[0].ask(
             BrokerClient.produce("events", [(0, batch)], acks: 1), version: 9)
         #expect(other.throttleTimeMilliseconds == 0)
-        // Without the quota nobody waits.
+        // Removing the quota ends the throttling.
         try alter(admin, [("client-id", nil)], [("producer_byte_rate", nil)])
         let free = try clients[1].ask(BrokerClient.produce("events", [(0, batch)], acks: 1), version: 9)
         #expect(free.throttleTimeMilliseconds == 0)
@@ -156,7 +156,7 @@ struct QuotaTests {
         node.advance(milliseconds: Int64(pause) - 1)
         for _ in 0..<3 { node.node.lanes.performAndWait { _ in } }
         #expect(node.requestCount == before)
-        // Only who used it up waits, not the node.
+        // Only the client that exceeded its quota is throttled, not the whole node.
         #expect(try node.client().ask(MetadataRequest(topics: []), version: 9).brokers.count == 1)
         node.advance(milliseconds: 1)
         #expect(try client.receive(MetadataRequest.self, version: 9).brokers.count == 1)
@@ -266,7 +266,7 @@ struct QuotaTests {
             let pause = try client.ask(MetadataRequest(topics: []), version: 9).throttleTimeMilliseconds
             if pause > 0 {
                 pauses.append(pause)
-                // The test's clock stands still when nobody looks at it.
+                // The test's clock advances only when it is read, so skip the pause explicitly.
                 clock.advance(milliseconds: Int64(pause))
                 for lane in node.node.lanes.all { lane.perform { _ in } }
             }
@@ -322,7 +322,7 @@ struct QuotaTests {
     }
 }
 
-/// Time that goes on by so much whenever somebody looks at it.
+/// A clock that advances by a fixed step each time it is read.
 private final class TickingClock: TimeSource {
     private let clock = SimulatedClock()
     private let nanoseconds: UInt64

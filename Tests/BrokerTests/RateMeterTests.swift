@@ -93,7 +93,7 @@ struct RateMeterTests {
     @Test("The most particular quota holds, for each kind on its own", arguments: 1...40)
     func precedence(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
-        // The order of KIP-55, and who shares what is found there.
+        // The quotas in the precedence order of KIP-55, each with the scope that shares it.
         let all = QuotaScope(user: "anna", clientID: "one")
         let user = QuotaScope(user: "anna", clientID: nil)
         let client = QuotaScope(user: nil, clientID: "one")

@@ -42,7 +42,7 @@ struct SampleRequests {
         }
     }
 
-    /// What nodes ask each other, of an epoch that is long over and for a broker that nobody knows.
+    /// Visits samples of the requests between nodes, with a stale epoch and an unknown broker.
     private func members(_ visitor: some RequestVisitor) throws {
         let log = "__cluster_metadata"
         try visitAll(visitor) { _ in
@@ -196,7 +196,7 @@ struct SampleRequests {
     }
 
     private func groups(_ visitor: some RequestVisitor) throws {
-        // Before version 4 one who may join waits for others.
+        // Before version 4 a valid join would wait for other members, so the session time-out is invalid.
         try visitAll(visitor) { version in
             JoinGroupRequest(
                 groupID: "g", sessionTimeoutMilliseconds: version < 4 ? 1 : 10_000, protocolType: "consumer",

@@ -211,7 +211,8 @@ struct TransactionTests {
         node.stop()
     }
 
-    /// Whoever waits for an answer does not let time pass, which markers may need that are tried again.
+    /// Turns off the back-off for pending markers: simulated time stands still while a test awaits a
+    /// response.
     private static let withoutMarkerWait = [(key: "add.partitions.to.txn.retry.backoff.max.ms", value: "0")]
 
     @Test("Transactions that follow each other at once are taken, whatever is left to do of the last one")

@@ -20,7 +20,7 @@ final class ClusterProcesses {
         for id in others { try join(id, knowing: voters) }
     }
 
-    /// A node that nobody has told of others.
+    /// Starts a single node that is configured without any other nodes.
     init(alone id: Int, _ settings: [String] = []) throws {
         ports[id] = try Self.freePort()
         try start(id, settings)

@@ -74,7 +74,7 @@ struct ClusterRESTTests {
             for group in groups { #expect(try ask(cluster, id, "groups/\(group)").0 == 200) }
         }
 
-        // Who has no majority knows what it knows, and nobody can say whether that is all.
+        // Without a majority a node still serves its local metadata, but no linearizable reads.
         cluster.stop(2)
         cluster.stop(3)
         #expect(try ask(cluster, 1, "metadata/topics/t1").0 == 200)

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A broker that somebody has started for himself, and that others join later (KIP-853).
+/// Tests of a broker that starts standalone and that other nodes join later (KIP-853).
 @Suite("A node that began alone", .serialized)
 struct GrowingClusterTests {
     /// Short, so that brokers are missed soon.
@@ -22,7 +22,7 @@ struct GrowingClusterTests {
         try cluster.wait("three brokers are there", at: 1, "broker", "list") {
             $0.text.components(separatedBy: "online").count == 4
         }
-        // The one that began alone notices that another is gone, though nobody else decides.
+        // The first node detects a stopped broker even though it is the only controller.
         cluster.stop(3)
         try cluster.wait("broker 3 is missed", at: 1, "broker", "list") { $0.text.contains("offline") }
         try cluster.startAgain(3)

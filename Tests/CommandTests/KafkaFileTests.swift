@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-/// The `server.properties` that comes with Kafka 4.1, without its comments: the first thing that somebody
-/// tries who changes from Kafka.
+/// Tests with the `server.properties` of Kafka 4.1, without its comments. Users migrating from Kafka try this
+/// file first.
 @Suite("Kafka's own server.properties")
 struct KafkaFileTests {
     private static let settings = [

@@ -105,7 +105,7 @@ struct RecordsOfUsersTests {
         let output = Pipe()
         reader.standardOutput = output
         try reader.run()
-        // Nobody says when the reader has found the end: what is written before then is not for it.
+        // The reader skips records written before it finds the log end, so keep writing until it exits.
         while reader.isRunning { try broker.dmq("produce", "t", input: "new\n") }
         let said = output.fileHandleForReading.readDataToEndOfFile()
         #expect(String(decoding: said, as: UTF8.self) == "new\nnew\nnew\n")

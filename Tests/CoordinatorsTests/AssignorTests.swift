@@ -40,7 +40,7 @@ import Testing
 
         func load(_ member: ConsumerMember) -> Int { targets[member.id]?.count ?? 0 }
 
-        /// Every partition that anyone reads has exactly one owner, who reads it.
+        /// Checks that every subscribed partition has exactly one owner, which subscribes to its topic.
         func check() {
             var seen = PartitionSet()
             for member in members {
@@ -59,7 +59,7 @@ import Testing
             #expect(seen.count == expected)
         }
 
-        /// Nobody has two more than one who could have one of them.
+        /// Whether no owner of a topic's partitions has two or more partitions more than another subscriber.
         func isBalanced() -> Bool {
             topics.values.allSatisfy { topic in
                 let readers = readers(topic)

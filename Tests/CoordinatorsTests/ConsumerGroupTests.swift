@@ -164,7 +164,7 @@ import Testing
         try two.beat(node)
         #expect(two.epoch == 2 && state(node) == .stable)
         #expect(node.ask(.beat("a", 2, instance: "one")).beat?.errorCode == .fencedInstanceID)
-        // Who does not come back in time is gone.
+        // A static member that does not return within the session time-out is removed.
         node.ask(.beat("c", -2, instance: "one"))
         for _ in 0..<9 {
             node.advance(milliseconds: 5_000)
@@ -366,7 +366,7 @@ import Testing
         }
         #expect(clients.allSatisfy { $0.owned.count == 1 } && rounds < 6)
         #expect(try divisions() < 112)
-        // And one who goes is replaced at once.
+        // When a member leaves, the assignment is recomputed at once.
         node.ask(.beat("member-7", -1))
         node.advance(milliseconds: 1_000)
         try clients[8].beat(node)

@@ -34,7 +34,7 @@ final class ConsumerSimulation: VirtualTimeSimulation {
     private(set) var assignmentCount = 0
     private(set) var migrationCount = 0
     private(set) var strayCount = 0
-    /// About members of the other protocol, whom they may not touch.
+    /// The number of stray requests refused because they named a member of the other group protocol.
     private(set) var refusedStrayCount = 0
     private var wasConsumerGroup: [String: Bool] = [:]
 
@@ -179,8 +179,8 @@ final class ConsumerSimulation: VirtualTimeSimulation {
         noteAppends(before)
     }
 
-    /// A request of the protocol that a client does not use, about that client or about one whom nobody
-    /// knows; whoever has sent it has gone.
+    /// Sends a stray request in the group protocol that the client does not use, with the client's member ID
+    /// or an unknown one. The sender does not wait for the response.
     private func sendStray(_ number: Int) {
         let client = clients[number]
         let isAboutClient = client.isMember && time.random.chance(2, in: 3)

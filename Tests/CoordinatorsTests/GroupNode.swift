@@ -290,7 +290,7 @@ extension GroupNode {
                 ask(.join(id, group: group, instance: instance, session: session, topics: topics)))
         }
         advance(milliseconds: settings.initialRebalanceDelay)
-        // Those who joined late extend the delay.
+        // Members that join late extend the initial rebalance delay.
         while replies.contains(where: { $0.value == nil }) { advance(milliseconds: 1_000) }
         let answers = try replies.map { try #require($0.join) }
         try #require(answers.allSatisfy { $0.errorCode == .none })

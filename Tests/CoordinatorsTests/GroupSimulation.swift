@@ -136,7 +136,7 @@ final class GroupSimulation: VirtualTimeSimulation {
         log.refusal = happens(1, in: 300) ? .unavailable : nil
         let epoch = epoch
         runtime.submit(request, random: UniqueID(high: draw(), low: draw()), now) { [unowned self] response in
-            // A process that has ended answers nobody.
+            // A coordinator that has crashed sends no responses.
             guard epoch == self.epoch else { return }
             checker.answered(id, request, response, log)
             if happens(1, in: 50) { return }

@@ -18,7 +18,7 @@ import Testing
         let deciding = node.ask(.sync(leader, 1, [(leader, [1]), (other, [2]), ("gone", [3])]))
         #expect(node.log.records.count == 1)
         #expect(waiting.value == nil && deciding.value == nil)
-        // Whoever asks meanwhile could see what is not committed, and waits as well.
+        // A request that arrives meanwhile could see uncommitted state, so it waits too.
         let asking = node.ask(.heartbeat(other, 1))
         #expect(asking.value == nil)
         node.commit()

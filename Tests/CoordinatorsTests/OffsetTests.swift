@@ -54,7 +54,7 @@ import Testing
         node.setTopic("a", 0)
         _ = node.ask(.forgetTopics(["a"]))
         #expect(try node.offset("a", 0) == -1 && node.offset("b", 3) == 7)
-        // Nobody has heard of this one: the log may have been led elsewhere.
+        // No `forgetTopics` request follows this deletion, as when another broker led the log.
         node.setTopic("b", 0)
         node.setTopic("b", 4)
         for _ in 0..<2 {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Coordinators
 
-/// Offsets of transactions: held until the marker, then the group's or nobody's.
+/// Tests of transactional offsets: pending until the marker, then committed to the group or discarded.
 @Suite struct PendingOffsetTests {
     private let producer = CoordinatorProducer(id: ProducerID(7), epoch: ProducerEpoch(0))
 
@@ -116,7 +116,7 @@ import Testing
         #expect(commit(node, 1, by: producer, member: "who", generation: 1) == .unknownMemberID)
         #expect(
             commit(node, 1, by: producer, member: "who", generation: 1, instance: "one") == .fencedInstanceID)
-        // Of clients before version 3 nobody knows who they are.
+        // Requests before version 3 carry no member ID, so membership is not checked.
         #expect(commit(node, 1, by: producer) == ErrorCode.none)
         #expect(
             commit(node, 1, by: producer, group: "no", member: "m", generation: 3) == .illegalGeneration)

@@ -80,7 +80,7 @@ extension TransactionSimulation {
                 producers[number].become(CoordinatorProducer(id: .none, epoch: .none))
             }
         case .beginning:
-            // Nobody, or the one whose epoch is to be counted up (KIP-360).
+            // No identity for a new producer; otherwise the ID and epoch to bump (KIP-360).
             let identity = producer.identity
             call(
                 .begin(
@@ -198,7 +198,7 @@ extension TransactionSimulation {
         let producer = producers[number]
         switch answer.errorCode {
         case .none:
-            // In version 1, one who asks again may be answered for a transaction after it.
+            // In transaction version 1, the response to a retry may refer to a later transaction.
             if producer.version >= 2 || !producer.hasDoubt {
                 told[producer.name] = (isCommit, producer.written)
             }

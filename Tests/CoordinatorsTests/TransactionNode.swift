@@ -158,7 +158,7 @@ extension TransactionNode {
                     producerID: producer?.id ?? .none, producerEpoch: producer?.epoch ?? .none), fresh: nil))
     }
 
-    /// Takes an ID, and says as whom.
+    /// Initializes a transactional ID and returns its producer ID and epoch.
     func producer(_ id: String = "t", timeout: Int32 = 60_000) throws -> CoordinatorProducer {
         let answer = try #require(begin(id, timeout: timeout).begun)
         try #require(answer.errorCode == .none)

@@ -44,7 +44,7 @@ import Testing
             .ongoing:
                 "ct>prepareAbort ct>prepareAbort pf pf | ok pf pf im ok pf"
                 + " | ok>prepareCommit ok>prepareAbort pf pf pf im | ok ok",
-            // Here the epoch has been counted up: who says the one before asks again.
+            // The epoch is already bumped in these states: a request with the previous one is a retry.
             .prepareCommit:
                 "ct ct ct pf | ct pf pf im ct pf | ct ct ct is pf im | ok>completeCommit ok",
             .prepareAbort:

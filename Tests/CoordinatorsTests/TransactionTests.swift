@@ -176,7 +176,7 @@ import Testing
         #expect(answers.allSatisfy { $0?.errorCode == ErrorCode.none && $0?.producerID == first.id })
         #expect(node.begin(as: first.counted(1)).begun?.producerEpoch == ProducerEpoch(2))
         #expect(node.begin(as: first).code == .producerFenced)
-        // One that nobody knows any more begins anew.
+        // A producer that the coordinator no longer knows starts again at epoch 0.
         let unknown = CoordinatorProducer(id: ProducerID(5), epoch: ProducerEpoch(3))
         #expect(node.begin("other", as: unknown).begun?.producerEpoch == ProducerEpoch(0))
     }

@@ -39,7 +39,7 @@ struct VirtualTime<Event> {
         events.add(event, at: moment)
     }
 
-    /// The event of the timers has come, or whoever had timers is gone.
+    /// Forgets the scheduled timer event, after it has fired or the timers' owner has crashed.
     mutating func forgetTimer() { scheduledTimer = .max }
 
     /// Those for which `isGone` holds will not come.

@@ -73,7 +73,7 @@ final class FakeBroker: @unchecked Sendable {
         /// Before then nothing should come, by what was said; requests that came all the same.
         var quietUntil: UInt64 = 0
         var earlyRequests = 0
-        /// What a broker that does not lead says of who does; nil when it says nothing.
+        /// The current leader that this broker reports when it is not the leader; nil to report none.
         var hint: (leader: Int32, epoch: Int32)?
         /// The replica that clients with a rack read from; nil: the leader.
         var closestReplica: Int32?

@@ -94,7 +94,7 @@ import Testing
             let producer = try Producer(client)
             try await producer.send(topic: "t", partition: 0, key: nil, value: bytes("0"))
             first.moveLeader(to: 2)
-            // The broker believes in itself no less than before: whoever believed it would ask it for ever.
+            // The broker's stale hint names itself: a client that followed it would retry there for ever.
             first.state.withLock { $0.hint = (1, 0) }
             try await producer.send(topic: "t", partition: 0, key: nil, value: bytes("1"))
             try await producer.close()

@@ -351,7 +351,7 @@ import Testing
             var configuration = small()
             configuration.acknowledgement = acks
             try await produce(client, configuration, count: 100)
-            // Without answers nobody knows when the last has arrived: a question behind them does.
+            // With acks=0 there are no responses; a later request shows that all records have arrived.
             _ = try await client.offsets([TopicPartition(topic: "t", partition: 0)], .latest)
             configuration.isIdempotent = true
             #expect(throws: ClientError.self) { try Producer(client, configuration) }

@@ -36,7 +36,7 @@ struct CheckpointRoundTests {
             try node.manager.checkpoint()
         }
         #expect(try snapshots(node) == [Offset(20)])
-        // Where a segment begins one stays, for whoever cuts the log there.
+        // The snapshot at a segment's base offset is kept, for a truncation to that offset.
         try log.roll()
         for sequence in 20..<25 {
             try append(Int32(sequence), to: log, node)

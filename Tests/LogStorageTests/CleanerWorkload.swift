@@ -67,7 +67,7 @@ struct CleanerModel {
         for batch in tombstones where horizons[batch] == nil { horizons[batch] = now + retention }
     }
 
-    /// What a reader who sees aborted records too must find.
+    /// The records that a read_uncommitted consumer must see.
     var records: [Record] { entries.filter { !$0.isGone }.map(\.record) }
 
     func horizon(ofBatch base: Int64) -> Int64? { horizons[base] }

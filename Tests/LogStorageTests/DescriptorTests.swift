@@ -94,7 +94,7 @@ struct DescriptorTests {
         }
         fixture.settle()
         try log.place.move(to: "/data/moved-0")
-        // What stands under the old name meanwhile is nobody's business.
+        // A new directory under the old name must not affect the moved log.
         try fixture.fileSystem.createDirectory(LogFixture.path)
         let index = try #require(log.segments.active.openedOffsetIndex)
         for number in 1...600 { index.append(Offset(Int64(number) + 100), at: Int64(number) + 3000) }

@@ -125,7 +125,7 @@ struct FullDiskTests {
         fill(fixture, [.open, .allocate, .write], endings: ending)
         #expect(throws: LogError.self) { try log.truncateFullyAndStart(at: Offset(offset)) }
         #expect(fixture.directory.failure == nil)
-        // Nothing is there to be read, and nobody is told something else.
+        // A read may fail or return nothing, but must not crash.
         _ = try? log.read(from: log.logStartOffset, maximumByteCount: 1000, limit: .logEnd)
         #expect(throws: LogError.self) { try append(1, to: log, fixture) }
         makeRoom(fixture)

@@ -230,7 +230,7 @@ struct LogMoveTests {
                 _ = try run(node, move)
                 isOver = node.disk.changeCount < change
             } catch {
-                // As whoever moves it does.
+                // Cancel after a failure, as the real caller does.
                 node.manager.cancelMove(of: Self.partition)
             }
             node.disk.liftFaults()

@@ -6,7 +6,7 @@ import Testing
 
 @testable import LogStorage
 
-/// A log may be let go of at any time, with appends that wait, are being written or being synced.
+/// Tests that a log can be released at any time, with appends queued, being written or being synced.
 @Suite("Logs that are let go of")
 struct LogReleaseTests {
     /// What a log leaves in flight.

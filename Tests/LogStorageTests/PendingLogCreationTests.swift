@@ -41,7 +41,7 @@ struct PendingLogCreationTests {
             store = nil
         }
 
-        /// As a node does at start: takes up what is there, makes what is missing.
+        /// Recovers the existing logs and creates the missing ones, as a node does at start.
         func takeUp(_ partitions: [TopicPartition], _ topicID: TopicID, _ settings: LogConfiguration) throws {
             let recovered = store.recoverLogs(
                 choosing: { _, _ in .open(settings, topicID) }, newID: { UniqueID(high: 5, low: 6) },

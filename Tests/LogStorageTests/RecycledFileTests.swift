@@ -51,7 +51,7 @@ struct RecycledFileTests {
         let fixture = try LogFixture(recycleByteCount: 1 << 20)
         let log = try log(fixture)
         let slice = try #require(try log.read(from: .zero, maximumByteCount: 500, limit: .logEnd).slice)
-        // The first time says that nobody has read since, the second lets go of the files.
+        // The first call marks the files as unused; the second closes them.
         log.releaseUnusedFiles()
         log.releaseUnusedFiles()
         #expect(try log.deleteOldSegments() > 2)

@@ -52,7 +52,7 @@ struct ReserveTests {
         leave(Self.reserve + (1 << 20), node)
         node.store.watchDirectories()
         #expect(!node.store.lacksRoom)
-        // Nobody looks at the volume but the log itself.
+        // The directory check does not run again, so the log itself must notice the lack of space.
         #expect(throws: LogError.self) {
             for _ in 0..<100_000 {
                 _ = try log.appendAsLeader(

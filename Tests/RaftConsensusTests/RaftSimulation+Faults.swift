@@ -9,7 +9,7 @@ extension RaftSimulation {
 
     private var leaders: [SimulatedReplica] { replicas.filter(\.isLeader) }
 
-    /// A client proposes a few records to who says that it leads.
+    /// Proposes a few records to a node that considers itself the leader.
     func propose() throws {
         guard let leader = pick(leaders) else { return }
         proposals += 1

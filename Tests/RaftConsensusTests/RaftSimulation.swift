@@ -417,7 +417,8 @@ final class RaftSimulation {
         }
     }
 
-    /// Who leads an epoch has the votes of a majority, on their disks; who has gone on may have given one.
+    /// Checks that a majority has durably voted for the epoch's leader. A voter that is already in a later
+    /// epoch counts, because it may have voted in this one.
     private func checkVotes(_ leader: SimulatedReplica, _ epoch: RaftEpoch) throws {
         guard let quorum = leader.node?.log.voters.quorum else { return }
         let granted = quorum.voters.count { voter in

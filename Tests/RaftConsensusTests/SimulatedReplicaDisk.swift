@@ -115,7 +115,7 @@ enum LogChange {
 struct SimulatedReplicaDisk {
     /// What a process sees.
     private(set) var written: LogImage
-    /// What is there after a loss of power, at least.
+    /// The part of the log that is guaranteed to survive a power loss.
     private(set) var durable: LogImage
     private var pending: [(change: LogChange, ticket: LogTicket?)] = []
     private(set) var promise = QuorumPromise()
@@ -176,7 +176,7 @@ struct SimulatedReplicaDisk {
         written = durable
     }
 
-    /// The process ends; the page cache stays, and who opens the log again syncs it.
+    /// Simulates a process kill: pending writes survive in the page cache and are synced on reopening.
     mutating func kill(_ generator: inout SeededGenerator) {
         for (change, _) in pending { durable.apply(change) }
         pending = []

@@ -66,7 +66,7 @@ struct BrokerCommandTests {
         let epoch = try image.run(again).epoch
         #expect(image.brokers[1]?.isFenced == true)
         #expect(image.topics[id, 0]?.leader == PartitionImage.noLeader)
-        // Who does not have the metadata yet is not counted on.
+        // A broker that has not caught up with the metadata log stays fenced.
         let early = BrokerHeartbeat(brokerID: 1, brokerEpoch: epoch, metadataOffset: Offset(epoch))
         #expect(try image.run(early).isFenced)
         #expect(try !image.run(BrokerHeartbeat(brokerID: 1, brokerEpoch: epoch)).isFenced)

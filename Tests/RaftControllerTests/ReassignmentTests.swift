@@ -35,7 +35,7 @@ struct ReassignmentTests {
             .refusal?.code
     }
 
-    /// The leader says who is in sync.
+    /// Reports a new set of in-sync replicas, as the partition's leader does.
     private func report(_ image: inout MetadataImage, _ inSync: [Int32]) throws -> ErrorCode? {
         let partition = try partition(image)
         let id = try #require(image.topics.id(named: "a"))

@@ -1,5 +1,5 @@
-/// What Kafka 4.1 has for each setting when nobody sets it: a key and its value a line, as its documentation
-/// has them. `-` stands for no value.
+/// The default topic settings of Kafka 4.1, from its documentation: one key and value per line. `-` stands
+/// for no value.
 let kafkaTopicDefaults = kafkaDefaults(
     """
     cleanup.policy delete

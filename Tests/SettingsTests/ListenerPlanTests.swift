@@ -50,7 +50,7 @@ struct ListenerPlanTests {
             controller.listener.names=CONTROLLER
             """)
         #expect(plan.voters == nil && plan.listeners.count == 2)
-        // It names itself: there is nobody else to ask.
+        // The only bootstrap server is the node itself, so it is left out.
         #expect(plan.bootstrapServers.isEmpty)
     }
 

@@ -44,7 +44,7 @@ public final class SimulatedAppendQueue: AppendQueue {
     }
 
     deinit {
-        // Snapshots belong to the disk: let go of them under its lock.
+        // Snapshots belong to the disk, so release them under its lock.
         disk.lock.withLock {
             queued.removeAll()
             inFlight.removeAll()

@@ -100,8 +100,7 @@ struct DirectoryJournal {
         }
     }
 
-    /// The file system writes its journal by itself: the first changes become durable though nobody was
-    /// promised so.
+    /// Simulates a background journal commit: the first `count` changes become durable without a sync.
     mutating func writeBack(_ count: Int) {
         for change in changes.prefix(count) { change.makeDurable() }
         changes.removeFirst(min(count, changes.count))

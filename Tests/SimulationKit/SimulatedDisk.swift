@@ -323,6 +323,6 @@ struct Refusal: Error {
 }
 
 extension SimulatedInode {
-    /// The room that it takes: none once it has no name and nobody holds it.
+    /// The pages that the file occupies on disk: none once it is unlinked and closed.
     var occupiedPages: Int { isLinked || openCount > 0 ? allocated.count : 0 }
 }

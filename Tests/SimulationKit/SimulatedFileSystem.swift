@@ -66,7 +66,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func contents(ofDirectory path: String) throws(IOError) -> [DirectoryEntry] {
         try disk.perform(.list, path, process, changes: false) { (_) throws(Refusal) in
-            // Shuffled, since nobody may rely on an order.
+            // Shuffled, because callers must not rely on the order.
             try disk.directory(path).sortedEntries.shuffled(using: &disk.generator).map {
                 DirectoryEntry(name: $0.name, kind: $0.node.isDirectory ? .directory : .regular)
             }

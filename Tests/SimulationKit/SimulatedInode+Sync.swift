@@ -120,7 +120,7 @@ extension SimulatedInode {
         }
     }
 
-    /// The sync failed: the pages are taken for clean although nobody knows what reached the disk.
+    /// Simulates a failed sync: the pages are marked clean although they may not have reached the disk.
     func abandon(_ snapshot: SyncSnapshot) {
         for entry in snapshot.pages { abandon(page: entry.page, through: snapshot.sequence) }
     }
@@ -163,7 +163,7 @@ extension SimulatedInode {
         return hasUnreportedError
     }
 
-    /// The kernel writes some sectors back by itself: they survive, though nobody was promised so.
+    /// Simulates background write-back: some sectors become durable without a sync.
     func writeBack(pages: [Int], choosing keep: () -> Bool) {
         for page in pages {
             for sector in 0..<DiskGeometry.sectorsPerPage where keep() {

@@ -4,10 +4,9 @@
 //   synced    what certainly survives a crash
 //   damage    bytes of both that decayed; remembered, so that it can be lifted again
 //
-// Between the first two stand the *dirty* pages (written since they were last synced) and the *abandoned*
-// ones (a sync of them failed: the kernel takes them for clean, no later sync carries them, and nobody knows
-// whether they reached the disk). A crash decides for each of their sectors. See SimulatedInode+Sync and
-// +Crash.
+// *Dirty* pages were written since their last sync. *Abandoned* pages are those of a failed sync: the kernel
+// treats them as clean, no later sync writes them, and they may or may not be on the disk. A crash keeps or
+// loses each sector of both kinds. See SimulatedInode+Sync and +Crash.
 
 internal import Base
 
@@ -173,7 +172,7 @@ final class SimulatedInode {
         }
     }
 
-    /// Whoever touches a mapping past the file's end is stopped by a signal here as everywhere.
+    /// Protects mapped memory past the file's end, so that an access raises a signal as with a real file.
     private func guardMappings(beyond byteCount: Int) {
         guard mappings > 0 else { return }
         written.forbid(byteCount..<max(byteCount, furthestMapping))

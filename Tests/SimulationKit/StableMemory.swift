@@ -39,7 +39,7 @@ public enum DiskGeometry {
 final class StableMemory {
     private var base: UnsafeMutableRawPointer
     private var capacity = DiskGeometry.firstReservationByteCount
-    /// Those who have the address.
+    /// The number of live mappings that point into this memory.
     private var mappings = 0
     /// Nothing was ever stored at or after this position.
     private(set) var touchedByteCount = 0
@@ -174,7 +174,7 @@ public final class ReservationCount: Sendable {
 
     init() {}
 
-    /// Each layer of a file that is there, or that somebody still holds, is one.
+    /// The number of live memory reservations: one for each layer of a file that exists or is still open.
     public var count: Int { held.withLock { $0 } }
 
     func add(_ change: Int) { held.withLock { $0 += change } }

@@ -69,7 +69,7 @@ struct LogModel {
         if isCompacted, offset < endOffset { wasCutAfterCompaction = true }
         entries.removeSubrange(Int(min(offset, endOffset))...)
         planned.removeSubrange(min(Int(offset), planned.count)...)
-        // A batch that went whole, though the log starts inside it, is nobody's any more.
+        // A truncated batch leaves the producer state entirely, even if the log starts inside it.
         var last = entries.count - 1
         while last >= 0, let producer = entries[last].producer, producer.lastOffset >= offset {
             entries[last].producer = nil
@@ -231,7 +231,7 @@ struct LogModel {
         }
     }
 
-    /// An older record of a key that is there though a newer one is gone, which had deleted or replaced it.
+    /// Finds a resurrected record: one that remains although a newer record or tombstone of its key is gone.
     func resurrected(from start: Int64) -> Int64? {
         var newestGone: [[UInt8]: Int64] = [:]
         for offset in stride(from: endOffset - 1, through: start, by: -1) {

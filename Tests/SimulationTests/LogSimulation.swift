@@ -115,7 +115,7 @@ final class LogSimulation {
         existence = log.pendingCreation == nil ? .there : .undecided
     }
 
-    /// Lets go of a process that is gone, whatever was in flight, and shows that nothing else holds it.
+    /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
     private func leaveProcess() throws {
         manager?.all.forEach { $0.abandon() }
         round = nil

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A directory of one test, removed with all that is in it when the test lets go of it.
+/// A test's temporary directory, removed with its contents when the last reference is released.
 final class TemporaryDirectory: Sendable {
     let path: String
 

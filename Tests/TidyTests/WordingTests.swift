@@ -1,21 +1,12 @@
 import Foundation
 import Testing
 
-/// How many vague words (see `vagueWords`) the comments and documentation pages below each top-level folder
-/// may have. The numbers only fall: a change that removes some of the words lowers the number too.
-let allowedVagueWords: [String: Int] = [
-    "Package.swift": 4,
-    "Sources": 390,
-    "Tests": 119,
-    "docs": 37,
-]
-
-/// Counts words that treat code as a person or leave out what they refer to: "who waits" instead of "requests
+/// Finds words that treat code as a person or leave out what they refer to: "who waits" instead of "requests
 /// that wait", "what there is" instead of "all records". Looks at comments in Swift files, README.md and the
-/// pages below `docs`. A word counts wherever it stands, except for "who" directly after a word for people.
+/// pages below `docs`. The words are allowed only directly after a word for people, as in "users who".
 ///
-/// - Returns: the number for each top-level folder that has any.
-func vagueWords(_ files: [ProjectFile]) -> [String: Int] {
+/// - Returns: one fault for each such word.
+func vagueWords(_ files: [ProjectFile]) -> [Fault] {
     let pattern =
         #/
         (?<person>\b(?:people|someone|users?|operators?)\s)?
@@ -25,40 +16,27 @@ func vagueWords(_ files: [ProjectFile]) -> [String: Int] {
         .ignoresCase().wordBoundaryKind(.simple)
     // The regex is slow, and few lines have one of these.
     let hints = ["who", "Who", "body", "there is", "is there", "go of"]
-    var counts: [String: Int] = [:]
+    let message = "name the component, request or record that is meant"
+    var faults: [Fault] = []
     for file in files where file.name != "WordingTests.swift" {
-        let isPage = file.path == "README.md" || file.path.hasPrefix("docs/")
-        let lines = file.isSwift ? file.comments : isPage ? proseLines(of: file).map { String($0.text) } : []
-        let count = lines.filter { hints.contains(where: $0.holds) }.reduce(0) { sum, line in
-            sum + line.matches(of: pattern).count { $0.person == nil }
+        var lines: [(line: Int, text: String)] = []
+        if file.isSwift {
+            lines = file.comments.enumerated().map { (line: $0.offset + 1, text: $0.element) }
+        } else if file.path == "README.md" || file.path.hasPrefix("docs/") {
+            lines = proseLines(of: file).map { (line: $0.line, text: String($0.text)) }
         }
-        let folder = file.path.prefix { $0 != "/" }
-        if count > 0 { counts[String(folder), default: 0] += count }
+        for (line, text) in lines where hints.contains(where: text.holds) {
+            for match in text.matches(of: pattern) where match.person == nil {
+                faults.append(Fault(path: file.path, line: line, message: message))
+            }
+        }
     }
-    return counts
-}
-
-/// - Returns: the declaration of `allowedVagueWords` with these counts, as swift-format lays it out.
-func vagueWordsDeclaration(_ counts: [String: Int]) -> String {
-    let rows = counts.sorted { $0.key < $1.key }.map { "    \"\($0.key)\": \($0.value),\n" }
-    return "let allowedVagueWords: [String: Int] = "
-        + (rows.isEmpty ? "[:]" : "[\n\(rows.joined())]")
+    return faults
 }
 
 @Suite struct WordingTests {
-    @Test("vague words in comments and documentation become fewer")
-    func ratchet() {
-        let counts = vagueWords(Repository.files)
-        let risen = counts.filter { $0.value > allowedVagueWords[$0.key] ?? 0 }.keys.sorted()
-        let advice =
-            risen.isEmpty
-            ? "There are fewer vague words than before: lower the numbers in WordingTests.swift."
-            : "There are more vague words than before in \(risen.joined(separator: ", ")): name the "
-                + "component, request or record that is meant."
-        #expect(
-            counts == allowedVagueWords,
-            "\(advice) The numbers of this tree are:\n\n\(vagueWordsDeclaration(counts))\n")
-    }
+    @Test("comments and documentation have no vague words")
+    func wording() { expectNone(vagueWords(Repository.files)) }
 
     @Test("vague words are found in comments and pages, not in code, code blocks and strings")
     func findsVagueWords() {
@@ -73,14 +51,11 @@ func vagueWordsDeclaration(_ counts: [String: Int]) -> String {
             ProjectFile(path: "docs/a.md", text: "# Who\n```\nnobody\n```\nNobody's"),
             ProjectFile(path: "tools/a", text: "# who"),
         ]
-        #expect(vagueWords(files) == ["Sources": 3, "Tests": 1, "docs": 2])
+        let places: [String] = vagueWords(files).map { "\($0.path):\($0.line)" }
         #expect(
-            vagueWordsDeclaration(["docs": 2, "Tests": 1]) == """
-                let allowedVagueWords: [String: Int] = [
-                    "Tests": 1,
-                    "docs": 2,
-                ]
-                """)
-        #expect(vagueWordsDeclaration([:]) == "let allowedVagueWords: [String: Int] = [:]")
+            places == [
+                "Sources/Base/A.swift:1", "Sources/Base/A.swift:1", "Sources/Base/A.swift:2",
+                "Tests/BaseTests/T.swift:1", "docs/a.md:1", "docs/a.md:5",
+            ])
     }
 }

@@ -306,7 +306,7 @@ struct BoundsTests {
         limits.rate = 2
         let server = try HandTurnedServer(backend, limits: limits)
         let clients = try (0..<5).map { _ in try TestClient(port: server.listener.address.port) }
-        // Two at once, then one each half second; nobody is refused.
+        // Two are accepted at once, then one each half second; no connection is refused.
         try server.turn { server.lane.counters.connectionsOpened.value == 2 }
         for expected in 3...5 {
             for _ in 0..<20 { server.turn() }

@@ -4,7 +4,7 @@ internal import RecordFormat
 internal import SystemIO
 internal import TextFormats
 
-/// Brokers, and who controls them.
+/// The HTTP endpoints for the cluster's brokers and its controller.
 enum ClusterEndpoints {
     static let all = [
         Endpoint(

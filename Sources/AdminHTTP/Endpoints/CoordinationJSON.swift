@@ -66,8 +66,8 @@ enum CoordinationJSON {
 }
 
 extension Call {
-    /// Asks whoever keeps sessions, leases and keys.
-    /// - Parameter subject: what error messages begin with.
+    /// Sends a request about sessions, leases or keys to the controller.
+    /// - Parameter subject: the prefix of error messages.
     func coordinate(
         _ operation: CoordinateOperation, _ subject: String, _ request: CoordinateRequest
     ) throws(RequestRefusal) -> CoordinateResponse {

@@ -4,7 +4,7 @@ internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
 
-/// Groups of consumers: who is in them, and how far they are.
+/// The HTTP endpoints for consumer groups: their members and their offsets.
 enum GroupEndpoints {
     static let all = [
         Endpoint(

@@ -1,7 +1,7 @@
 internal import Base
 internal import Broker
 
-/// Whether the node is there, and whether it serves: for whoever restarts it or sends it traffic.
+/// The liveness and readiness endpoints, for supervisors that restart the node and for load balancers.
 enum HealthEndpoints {
     static let livenessPath = "/health/live"
     static let liveness = HTTPAnswer.json { $0.field("status", "UP") }

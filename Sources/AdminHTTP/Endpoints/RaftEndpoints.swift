@@ -42,7 +42,7 @@ enum RaftEndpoints {
     typealias Quorum = DescribeQuorumResponse.PartitionData
 
     static func quorum(_ call: Call) throws(RequestRefusal) -> Quorum {
-        // While nobody leads, which is when people ask, the node says what it knows by itself.
+        // Without a leader, which is when operators most need this, the node reports its local view.
         if let own = try call.node().controllerStatus(), own.leaderID < 0 {
             try call.checkMayDescribeCluster()
             return Quorum(

@@ -2,7 +2,7 @@ internal import Base
 internal import KafkaProtocol
 internal import TextFormats
 
-/// Topics: what there is, making and deleting them.
+/// The HTTP endpoints that list, create and delete topics.
 enum TopicEndpoints {
     private static let name = Parameter.path("name", .text, "the topic")
 

@@ -11,8 +11,8 @@ struct CommandAnswer<Outcome: Sendable>: Sendable {
     var pauseMilliseconds: Int64 = 0
 }
 
-/// A command on its way through the controller, which whoever asked waits for so long only. On the lane that
-/// asked.
+/// Waits for the outcome of a controller command, at most for the request's time-out. Runs on the lane that
+/// submitted the command.
 ///
 /// | the time-out | is answered | with |
 /// | --- | --- | --- |

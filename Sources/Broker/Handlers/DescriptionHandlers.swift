@@ -7,7 +7,7 @@ internal import Replication
 internal import Security
 internal import Settings
 
-/// DescribeTopicPartitions and DescribeProducers: partitions page by page, and who writes to them.
+/// Handles DescribeTopicPartitions (partitions page by page) and DescribeProducers (their active producers).
 enum DescriptionHandlers {
     static let served = [
         ServedAPI(0...0, .topic(.describe)) { (request: DescribeTopicPartitionsRequest, context) in

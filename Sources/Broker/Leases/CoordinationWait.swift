@@ -4,17 +4,16 @@ internal import RecordFormat
 internal import SystemIO
 internal import Transport
 
-/// A request about leases or keys on its way to an answer, for which it may wait on the lane of its
-/// connection.
+/// A pending request about leases or keys, which may wait on the lane of its connection.
 ///
-/// The controller answers at once. Whether asking again is worth it is seen in the metadata, which every node
-/// follows: who waits costs the controller nothing, and goes on waiting when another node decides.
+/// The controller always responds at once. This node watches its own copy of the metadata to decide when to
+/// retry, so a waiting request costs the controller nothing and survives a controller failover.
 ///
-/// | answer | while there is time |
+/// | controller's response | action until the time-out |
 /// | --- | --- |
-/// | the lease is another's, or the keys are as the asker knows them | asked again after a change |
-/// | nobody decides at the moment | asked again in a while, for some seconds at least |
-/// | any other | is given |
+/// | another session holds the lease, or the keys are unchanged | retry after a change |
+/// | there is no active controller | retry after a delay, for some seconds at least |
+/// | any other | pass it to the client |
 final class CoordinationWait: TimerHandler, @unchecked Sendable {
     // @unchecked: touched on the lane of the connection only.
 
@@ -22,7 +21,7 @@ final class CoordinationWait: TimerHandler, @unchecked Sendable {
     private let operation: CoordinateOperation?
     private let context: RequestContext
     private let deadline: UInt64
-    /// Until when somebody is looked for who decides.
+    /// The deadline for finding an active controller.
     private let searchDeadline: UInt64
     private var isAsking = false
     private var isOver = false

@@ -15,8 +15,8 @@ public struct BrokerConfiguration: Sendable {
     /// `advertised.listeners`.
     public let advertised: [ListenerAddress]
     public let roles: Set<NodeRole>
-    /// Whether this node is broker and controller and nobody else is either, as far as the settings say. The
-    /// metadata log may know better: others may have joined it.
+    /// Whether the settings make this node the cluster's only broker and only controller. The metadata log
+    /// may differ, because other nodes may have joined since.
     public let isWholeQuorum: Bool
     /// `controller.quorum.voters`; none where the node is a quorum of its own, or has to ask others.
     public let voters: [Settings.QuorumVoter]
@@ -42,9 +42,9 @@ public struct BrokerConfiguration: Sendable {
     public let drainMilliseconds: Int64 = 5_000
 
     /// - Parameters:
-    ///   - directoryPaths: `log.dirs`, made absolute by who knows where the node was started.
-    ///   - coreCount: what `dmq.lanes=0` stands for.
-    /// - Throws: what of the listeners and roles does not fit together.
+    ///   - directoryPaths: `log.dirs`, which the caller has resolved to absolute paths.
+    ///   - coreCount: the number of lanes to use if `dmq.lanes` is 0.
+    /// - Throws: the conflicts between the configured listeners and roles.
     public init(
         _ settings: SettingValues, directoryPaths: [String], coreCount: Int
     ) throws(SettingErrors) {

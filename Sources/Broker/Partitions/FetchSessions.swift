@@ -25,7 +25,8 @@ final class FetchSessions {
     /// Has the next fetch of each session read all its partitions, as permissions may have changed.
     func forgetReaders() { for session in sessions.values { session.forgetReader() } }
 
-    /// - Returns: nil when there is no room, and nobody has to make some.
+    /// Creates a fetch session.
+    /// - Returns: nil if the cache is full and no session can be evicted.
     func make(partCount: Int, usesTopicIDs: Bool, isPrivileged: Bool, now: UInt64) -> FetchSession? {
         guard makeRoom(partCount: partCount, isPrivileged: isPrivileged, now: now) else { return nil }
         var id: Int32

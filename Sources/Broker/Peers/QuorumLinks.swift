@@ -10,12 +10,12 @@ final class QuorumLinks: QuorumPeers {
     private let links: PeerLinks
     private let milliseconds: Int64
     private let longestMilliseconds: Int64
-    /// Where a member listens; nil where nobody knows.
+    /// Looks up a quorum member's address by node ID; returns nil if it is unknown.
     private let address: (Int32) -> NodeAddress?
 
     /// - Parameters:
-    ///   - milliseconds: after so long without an answer a question to one who is to become a voter is lost.
-    ///   - longestMilliseconds: the same for requests of Raft, which itself gives them up when it wants to.
+    ///   - milliseconds: the time-out of requests to a node that is being added as a voter.
+    ///   - longestMilliseconds: the time-out of Raft requests; only an upper bound, as Raft has its own.
     init(
         _ links: PeerLinks, milliseconds: Int64, longestMilliseconds: Int64,
         address: @escaping (Int32) -> NodeAddress?

@@ -59,7 +59,7 @@ final class MutationQuotas {
         return Int64(min((-left / quota.perSecond * 1000).rounded(.up), Self.longestWaitMilliseconds))
     }
 
-    /// A day: nobody waits for so long.
+    /// The upper bound of the throttle time: one day.
     private static let longestWaitMilliseconds = 86_400_000.0
 
     private func tokens(_ quota: Quota, now: UInt64) -> Double {

@@ -1,7 +1,7 @@
 internal import Base
 
-/// The meters of a node: one for each quota and whoever shares it. Lanes ask here once and keep what they
-/// get, so that requests meet no lock.
+/// A node's rate meters: one for each quota and group of clients that shares it. Lanes cache the meters that
+/// they look up, so that requests take no lock.
 final class QuotaMeters: Sendable {
     private struct Key: Hashable {
         let kind: QuotaKind
@@ -32,8 +32,8 @@ final class QuotaMeters: Sendable {
         }
     }
 
-    /// Those that nobody used lately say no more than new ones. Where all are in use, all begin anew: memory
-    /// is bounded whatever clients do.
+    /// Evicts idle meters, which are equivalent to new ones. If too many remain, all are dropped, so that
+    /// memory stays bounded whatever clients do.
     private static func makeRoom(_ meters: inout [Key: RateMeter], now: UInt64) {
         meters = meters.filter { $0.value.total(now: now) > 0 }
         if meters.count > maximumCount / 2 { meters.removeAll() }

@@ -12,7 +12,8 @@ enum QuotaKind: String, Sendable, CaseIterable {
     case mutation = "controller_mutation_rate"
 }
 
-/// Who shares a quota: all clients of a user, all users of a client ID, or a client ID of a user.
+/// The clients that share a quota: all clients of a user, all users of a client ID, or one user's clients
+/// with one client ID.
 struct QuotaScope: Hashable, Sendable {
     /// Nil: of any user.
     let user: String?
@@ -20,7 +21,7 @@ struct QuotaScope: Hashable, Sendable {
     let clientID: String?
 }
 
-/// Which quota holds for whom.
+/// Resolves which configured quota applies to a user and client ID.
 struct QuotaRules: Sendable {
     private let image: ClientQuotasImage
     private let kinds: Set<String>
@@ -30,10 +31,10 @@ struct QuotaRules: Sendable {
         kinds = Set(image.all.flatMap { $0.value.keys })
     }
 
-    /// Whether anybody has a quota of that kind.
+    /// Whether any user or client ID has a quota of this kind.
     func has(_ kind: QuotaKind) -> Bool { kinds.contains(kind.rawValue) }
 
-    /// The quota of a client and who it shares it with: the first of these that has one (KIP-55).
+    /// Returns a client's quota and the scope that shares it. The first matching row applies (KIP-55).
     ///
     /// | | user | client ID | shared by |
     /// | --- | --- | --- | --- |

@@ -1,10 +1,10 @@
 internal import Synchronization
 
-/// How much of something a client has used lately: bytes, or time. Counted by all lanes together, without a
-/// lock, in windows of equal length.
+/// Measures a client's recent usage (bytes or time) in windows of equal length. All lanes update it without a
+/// lock.
 ///
-/// A window is one number that any lane adds to. It carries the number of the span of time that it counts, so
-/// that whoever comes first in a new span empties it with the same step by which it counts.
+/// Each window is one atomic integer that also holds the number of its time span, so the first update in a
+/// new span resets the window and adds to it in one atomic step.
 ///
 /// | bits | meaning |
 /// | --- | --- |
@@ -79,7 +79,7 @@ final class RateMeter: Sendable {
         return wait < Double(Self.longestWait) ? UInt64(wait) : Self.longestWait
     }
 
-    /// A day: nobody waits for so long, and sums of moments do not overflow.
+    /// The upper bound of the throttle time: one day in nanoseconds, so that deadlines cannot overflow.
     private static let longestWait: UInt64 = 86_400_000_000_000
 
     /// What may be used at once without having to wait, when nothing else was used.

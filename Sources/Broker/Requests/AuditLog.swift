@@ -7,7 +7,7 @@ internal import SystemIO
 /// Clients repeat what they are denied. Equal denials have one line in a minute, and the next one has the
 /// number of those in between. Changes are all written, except those of `noteRepeatedChange`.
 final class AuditLog {
-    /// Who did what: a principal from a host, an operation on a resource.
+    /// An audited access: a principal, its host, and the operation on a resource.
     struct Access: Hashable {
         let principal: Principal
         let host: HostAddress

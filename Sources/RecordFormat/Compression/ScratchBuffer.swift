@@ -1,10 +1,9 @@
 internal import Base
 
-/// Memory that output of unknown size is collected in: it grows as bytes arrive, never beyond a bound, and is
-/// kept from one use to the next.
+/// A reusable buffer for output of unknown size. It grows as bytes arrive, up to a limit.
 ///
-/// Not synchronised. `Decompressor` hands it out together with a reference, and takes a fresh one while
-/// another cursor still holds the last, so that nobody reads bytes that were overwritten.
+/// Not thread-safe. `Decompressor` takes a fresh buffer while a cursor still references the previous one, so
+/// that no cursor reads overwritten bytes.
 final class ScratchBuffer {
     /// The first growth. Most batches fit (a producer's default batch is 16 KiB), so that one allocation
     /// serves.

@@ -67,7 +67,7 @@ public final class RingAppendQueue: AppendQueue {
         completions.deallocate()
     }
 
-    /// Signalled by the kernel; made when somebody first asks for it.
+    /// The eventfd that the kernel signals on completions; created on first use.
     private var event: EventDescriptor?
 
     /// To be asked for before the ring is used, or by the thread that uses it.

@@ -53,10 +53,10 @@ public protocol WaitObserver: AnyObject {
     func waitEnded()
 }
 
-/// How a lane learns of the network: one wait in the kernel for all connections, listeners and descriptors.
+/// A lane's source of network events: one kernel wait covers all connections, listeners and descriptors.
 ///
-/// Owned by one thread, the first that polls. Sending needs no back end: `Socket.sendNow` does not wait, and
-/// who is refused asks for `awaitWritable`.
+/// Owned by the first thread that polls. Sending bypasses the back end: `Socket.sendNow` does not block, and
+/// the caller uses `awaitWritable` if the socket's buffer is full.
 public protocol NetworkBackend: AnyObject {
     /// As settings and logs spell it: `io_uring` or `epoll`.
     var name: String { get }
@@ -175,8 +175,8 @@ public enum NetworkBackends {
     #endif
 }
 
-/// The memory that frames are received into many at a time: one buffer after the other, each filled from its
-/// start to its end, and over again when nobody holds a slice of it any more.
+/// Shared buffers that receive many frames at a time. Each buffer is filled from start to end, and is reused
+/// from its start once no slice references it.
 struct SharedReceiveMemory {
     private let pool: BufferPool
     private var current: IOBuffer?
@@ -191,7 +191,7 @@ struct SharedReceiveMemory {
     mutating func room() -> (buffer: IOBuffer, position: Int)? {
         if filled > 0 && isKnownUniquelyReferenced(&current) { filled = 0 }
         if let current, current.byteCount - filled >= Self.leastByteCount { return (current, filled) }
-        // Where memory is scarce, as much as whoever waits for some is told of.
+        // If memory is scarce, fall back to the minimum size, for which waiting receivers are woken.
         guard
             let fresh = pool.take(byteCount: Self.bufferByteCount)
                 ?? pool.take(byteCount: Self.leastByteCount)

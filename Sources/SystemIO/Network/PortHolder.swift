@@ -1,7 +1,7 @@
 internal import Base
 internal import Glibc
 
-/// Who listens on a port, for messages to people. Looked up in /proc, as far as the process may.
+/// Finds the process that listens on a port, for error messages. Reads /proc as far as permissions allow.
 public enum PortHolder {
     /// - Returns: such as `process 1234 (java)`; nil when it cannot be found out.
     public static func describe(port: UInt16) -> String? {

@@ -222,7 +222,7 @@ final class ReadinessNetwork<Poller: ReadinessPoller>: NetworkBackend {
         }
         let isAwaited = states[index].wantsReceive || states[index].wantsReadable
         if conditions & PollEvent.failed != 0 && !isAwaited {
-            // Nobody receives now and would learn that the peer is gone.
+            // No pending read would notice that the peer is gone, so report it here.
             let error = try? places[index].socket?.takeFailure()
             handler.channelEnded(error ?? .connectionReset)
             return

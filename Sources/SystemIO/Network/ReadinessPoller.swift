@@ -28,10 +28,10 @@ enum WatchMode {
     case level
 }
 
-/// Where readiness comes from: epoll or a ring.
+/// A source of readiness events: epoll or io_uring.
 ///
-/// Numbers are never used again, and who is told of a number that it has forgotten is to ignore it: what the
-/// kernel knew before may still come.
+/// Registration numbers are never reused. The caller must ignore events for a number that it has removed,
+/// because the kernel may have queued them earlier.
 protocol ReadinessPoller: AnyObject {
     /// As settings and logs spell it.
     var name: String { get }

@@ -34,7 +34,7 @@ final class RingPoller: ReadinessPoller {
     private static let completionEntries = 4096
     /// Events taken at once.
     private static let eventCount = 256
-    /// The number of requests whose completion nobody waits for. No channel has it.
+    /// The user data of requests whose completions are ignored. No channel has this number.
     private static let nobody = UInt64.max
 
     /// - Throws: what the kernel answered when it refuses a ring, or polls that stay (`notSupported`).
@@ -114,9 +114,9 @@ final class RingPoller: ReadinessPoller {
 
     func forget(_ descriptor: Int32, _ number: UInt64, _ socket: Socket?) {
         ask(.removal(number))
-        // At once, and the kernel works it off: a poll keeps its file open, and a peer or a port would not
-        // learn of the end. What the kernel does not take now it takes later, by a descriptor that must not
-        // be somebody else's by then.
+        // Submit the removal at once: a poll keeps its socket open, which delays the close for the peer and
+        // keeps the port bound. If the kernel does not accept it now, retain the socket, so that its
+        // descriptor is not reused before the submission.
         if !handOver(), let socket { held.append(socket) }
     }
 
@@ -179,7 +179,7 @@ final class RingPoller: ReadinessPoller {
         prepareWishes()
         // The kernel may have taken nothing for want of room or memory: no long wait before it has.
         let limit = isOwed ? min(nanoseconds ?? .max, Self.retryNanoseconds) : nanoseconds
-        // What there is can be seen without a call.
+        // A non-blocking poll with nothing to submit or collect needs no system call.
         if limit == 0 && !isOwed && ring.preparedCount == 0 && !ring.hasCompletions { return 0 }
         if let observer {
             isWaiting = true
@@ -212,7 +212,7 @@ final class RingPoller: ReadinessPoller {
     func event(_ number: Int) -> PollEvent {
         let completion = completions[number]
         let result = completion.result
-        // A poll that was removed, or a removal: nobody is told.
+        // Completions of removals and of removed polls are not reported.
         if result == Self.canceled || completion.userData == Self.nobody {
             return PollEvent(number: Self.nobody, conditions: 0, isLast: false, failure: nil)
         }

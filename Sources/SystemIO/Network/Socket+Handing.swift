@@ -4,8 +4,8 @@ internal import Glibc
 
 /// How a connection comes into other hands: those of a C library, or of another thread of this process.
 extension Socket {
-    /// Another number for the same connection, which whoever gets it has to close. The connection ends when
-    /// this object and all such numbers are gone.
+    /// Duplicates the socket's descriptor; the caller must close the duplicate. The connection stays open
+    /// until this object and all duplicates are closed.
     public func duplicatedDescriptor() throws(IOError) -> Int32 {
         let number = descriptor
         return try SystemCall.run(.socket, address) { fcntl(number, F_DUPFD_CLOEXEC, 0) }
@@ -14,7 +14,7 @@ extension Socket {
     /// Whether it is the second end of a `pair`.
     public var isPaired: Bool { pairAddress != nil }
 
-    /// Ends the connection in both directions, for all who have it. Who waits for it learns of that.
+    /// Shuts down the connection in both directions, for all duplicates too, and wakes threads blocked on it.
     public func disconnect() {
         let number = descriptor
         // It may be at its end already.

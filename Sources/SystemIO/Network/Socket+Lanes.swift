@@ -36,7 +36,7 @@ public struct SocketOptions: Sendable {
 /// The answer to `Socket.acceptNow`.
 public enum AcceptOutcome: Sendable {
     case accepted(Socket)
-    /// Nobody waits to be accepted.
+    /// No connection is waiting to be accepted.
     case none
     case failed(Errno)
 }

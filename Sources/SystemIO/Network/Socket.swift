@@ -121,8 +121,8 @@ public final class Socket: Sendable {
         return socket
     }
 
-    /// What went wrong with the socket while nobody asked, or with a connection that was begun; asking
-    /// forgets it.
+    /// Returns and clears the socket's pending error (SO_ERROR), such as the failure of a non-blocking
+    /// connect.
     public func takeFailure() throws(IOError) -> Errno? {
         var status: Int32 = 0
         var length = socklen_t(MemoryLayout<Int32>.size)

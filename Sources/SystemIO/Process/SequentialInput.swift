@@ -23,8 +23,8 @@ public final class SequentialInput {
         name = path
     }
 
-    /// Reads what there is, waiting for at least a byte.
-    /// - Returns: how many bytes were put at the beginning of `range`; 0 at the end.
+    /// Reads the available bytes, blocking until at least one has arrived.
+    /// - Returns: the number of bytes stored at the start of `range`; 0 at the end of the input.
     public func read(into buffer: IOBuffer, _ range: Range<Int>) throws(IOError) -> Int {
         try SystemCall.run(.read, name) {
             Glibc.read(number, buffer.base + range.lowerBound, range.count)

@@ -32,8 +32,8 @@ public final class Monitor: @unchecked Sendable {
         return body()
     }
 
-    /// Lets go of the lock until woken, perhaps without a reason: look at the state again. Only within
-    /// `locked`.
+    /// Releases the lock and blocks until signalled. Wake-ups can be spurious, so check the condition again.
+    /// Call only within `locked`.
     public func wait() { Self.check(pthread_cond_wait(condition, mutex), "pthread_cond_wait") }
 
     /// As `wait`, but no longer than until the monotonic clock shows `deadline`, in nanoseconds.

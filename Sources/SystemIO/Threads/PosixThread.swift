@@ -66,7 +66,7 @@ public final class JoinableThread {
 
     init(_ thread: consuming PosixThread) { self.thread = consume thread }
 
-    /// Starts a thread that runs `body` and ends. Must be joined before it is let go of.
+    /// Starts a thread that runs `body`. Call `join` before releasing the last reference.
     /// - Parameter name: shown by ps and debuggers; the kernel keeps 15 bytes.
     /// - Throws: `wouldBlock` when the process may have no more threads.
     public convenience init(name: String, _ body: @escaping @Sendable () -> Void) throws(IOError) {
@@ -76,7 +76,7 @@ public final class JoinableThread {
     /// A number that no other thread of the process has while the calling one lives; never zero.
     public static var currentIdentity: UInt { UInt(pthread_self()) }
 
-    /// Waits for the thread's end; at once when somebody did before.
+    /// Waits for the thread to end. Returns at once if it was already joined.
     public func join() {
         if let started = thread.take() { started.join() }
     }

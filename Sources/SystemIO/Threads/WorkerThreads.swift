@@ -3,10 +3,9 @@ internal import CShims
 internal import Glibc
 internal import Synchronization
 
-/// A few threads that work off jobs, for what takes long and must not hold up a lane: recovery, cleaning,
-/// deleting.
+/// A small thread pool for long jobs that must not block a lane: recovery, cleaning and deletion.
 ///
-/// `finish` must be called before the last reference is let go of.
+/// Call `finish` before releasing the last reference.
 public final class WorkerThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held.
     private let monitor = Monitor()
@@ -22,10 +21,10 @@ public final class WorkerThreads: @unchecked Sendable {
     private let givesWay: Bool
 
     /// - Parameters:
-    ///   - limit: the most threads; they are started as jobs come.
-    ///   - queueLimit: jobs that wait at most, so that who makes them faster than they are done learns of it.
+    ///   - limit: the maximum number of threads; they are started on demand.
+    ///   - queueLimit: the maximum number of queued jobs, which gives submitters back pressure.
     ///   - name: what ps shows, at most 15 bytes.
-    ///   - givesWay: whether other threads go first, for the processor and for the disk.
+    ///   - givesWay: whether the threads run with low CPU and disk priority.
     public init(limit: Int, queueLimit: Int = 1024, name: String, givesWay: Bool = false) {
         self.givesWay = givesWay
         self.limit = max(limit, 1)

@@ -44,8 +44,8 @@ final class LoadedServer {
         try? directory.remove(path)
     }
 
-    /// Sends so many requests, as fast as it goes or at an interval, and waits for their answers.
-    /// - Parameter latencies: as many as requests, in nanoseconds; empty where nobody wants them.
+    /// Sends `count` produce requests, at full speed or at an interval, and waits for the responses.
+    /// - Parameter latencies: receives each request's latency in nanoseconds; pass it empty to record none.
     func produce(_ count: Int, inFlight: Int, interval: UInt64 = 0, latencies: inout [UInt64]) throws {
         let result = latencies.withUnsafeMutableBufferPointer { room in
             dmq_load_produce(

@@ -131,7 +131,7 @@ final class RestartBenchmark: BrokerBenchmark, Benchmark {
 }
 
 extension TestedServer {
-    /// What it takes while nobody asks it anything.
+    /// Measures the server's resource usage while it is idle.
     fileprivate func sampleIdle(nanoseconds: UInt64) -> Sample {
         // What starting leaves to be done.
         dmq_nap(nanoseconds / 10)

@@ -9,7 +9,7 @@ enum TestedServerKind {
     case ceiling
 }
 
-/// A server in a process of its own, on a port of its own, until nobody holds it.
+/// A server under test, in a child process with its own port. Stopped with the last reference.
 final class TestedServer {
     let child: OpaquePointer
     let port: Int32
@@ -51,7 +51,7 @@ final class TestedServer {
             + settings.flatMap { ["--set", $0] }
     }
 
-    /// Starts a program whose output nobody reads.
+    /// Starts a child process whose output is not read.
     static func start(_ command: [String]) throws -> OpaquePointer {
         guard let child = dmq_child_start(command.joined(separator: "\n")) else {
             throw BenchmarkError.broker("cannot start \(command[0]): \(String(cString: dmq_error_text()))")

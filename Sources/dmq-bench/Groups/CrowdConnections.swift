@@ -1,6 +1,6 @@
 import KafkaProtocol
 
-/// The connections of many members of groups, who may have to share them.
+/// The connections of many simulated group members. Several members may share one connection.
 final class CrowdConnections {
     private let connections: [BlockingConnection]
 
@@ -11,7 +11,7 @@ final class CrowdConnections {
         connections = try (0..<count).map { _ in try BlockingConnection(port: port) }
     }
 
-    /// Has the topic of groups made, and waits until their coordinators have read what there is.
+    /// Triggers the creation of the offsets topic and waits until the groups' coordinators have loaded it.
     func awaitCoordinators(of groups: [String]) throws {
         guard let first = connections.first else { return }
         try first.send(FindCoordinatorRequest(coordinatorKeys: Array(groups.prefix(1))), version: 4)

@@ -75,7 +75,8 @@ final class GroupBenchmark: Benchmark {
     private func measure(_ shape: GroupShape) throws -> Sample {
         let path = try directory.makeDirectory("groups")
         var options = options
-        // Who shares a connection would wait for those before it; of one group all are to come in time.
+        // The initial delay lets all members of a group join the first rebalance. Groups of one get none,
+        // because members that share a connection would wait out their delays one after another.
         options.settings.append("group.initial.rebalance.delay.ms=\(shape.memberCount > 1 ? 500 : 0)")
         options.settings.append("group.max.size=\(max(shape.memberCount, 1))")
         let server = try TestedServer(.dmq, options, in: path)

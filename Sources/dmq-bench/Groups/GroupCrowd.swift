@@ -52,7 +52,7 @@ final class GroupCrowd: Crowd {
 
     private static func name(_ group: Int) -> String { "group-\(group)" }
 
-    /// All join, are told who is there, and get their shares.
+    /// Runs a rebalance: all members join the group and receive their assignments.
     func join() throws {
         for isKnown in [false, true] {
             try connections.askAll(&members, version: 9) { member in

@@ -4,7 +4,7 @@ import DMQClient
 import SystemIO
 internal import TextFormats
 
-/// `dmq-bench topics`: measures who decides about a cluster's metadata, from outside.
+/// `dmq-bench topics`: measures the performance of a cluster's controller through client requests.
 struct TopicsCommand {
     static let description = CommandDescription(
         name: "dmq-bench topics",

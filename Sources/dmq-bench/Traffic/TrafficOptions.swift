@@ -102,8 +102,8 @@ struct TrafficOptions: Sendable {
         return UInt64(clamping: seconds) &* 1_000_000_000 &+ UInt64(clamping: attoseconds / 1_000_000_000)
     }
 
-    /// The settings by their names, for who reads the result later.
-    /// - Parameter partitionCount: what the topic has, which may be older than the run.
+    /// The options as names and values, for the benchmark's report.
+    /// - Parameter partitionCount: the topic's actual partition count; the topic may predate the run.
     func described(partitionCount: Int) -> [(name: String, value: String)] {
         var list: [(name: String, value: String)] = [("topic", topic), ("partitions", "\(partitionCount)")]
         if kind.writes {

@@ -217,7 +217,7 @@ final class TrafficRun {
 
     /// Waits until the consumers have got what was written.
     private func catchUp() async throws {
-        // With more consumers than partitions some read the same, and nobody knows how often.
+        // With more consumers than partitions some records are read repeatedly, so the total is unknown.
         if consumers.isEmpty || consumers.count > consumed.count { return }
         let (written, read) = (self.written, self.read)
         let threads = WorkerThreads(limit: 1, name: "bench-wait")

@@ -1,7 +1,7 @@
 import ClusterMetadata
 
-/// A version or a token that only grows. After a change whose answer was lost nobody knows it until it is
-/// seen.
+/// The model of a version or token that only increases. After a change whose response was lost, its value is
+/// unknown until it is next observed.
 struct GrowingNumber: Hashable {
     /// Nil: greater than `floor`.
     private(set) var value: Int64? = 0
@@ -16,7 +16,7 @@ struct GrowingNumber: Hashable {
         return result
     }
 
-    /// After a change that made it `next`, or nobody knows what; nil when it would not have grown.
+    /// Returns the number after a change to `next` (nil if unknown), or nil if that is no increase.
     func grown(to next: Int64?) -> GrowingNumber? {
         var result = self
         if let next, next <= floor { return nil }
@@ -103,9 +103,9 @@ struct LeaseObject: SequentialObject {
     private var token = GrowingNumber()
 
     enum Operation {
-        /// With what the session was told of who holds the lease then.
+        /// An acquire, with the lease that the response reported; nil if the response was lost.
         case acquire(SessionID, LeaseImage?)
-        /// With whether the session held it; nil: nobody knows.
+        /// A release, with whether the session held the lease; nil if the outcome is unknown.
         case release(SessionID, Bool?)
         case end(SessionID)
     }
@@ -114,7 +114,7 @@ struct LeaseObject: SequentialObject {
         switch operation {
         case .acquire(let session, let told):
             if let holder {
-                // One that nobody heard of and that has changed nothing need not have been.
+                // An unanswered acquire that changes nothing can be left out of the order.
                 guard let told, told.session == holder else { return nil }
                 return with(holder, token.seen(as: told.token))
             }

@@ -25,8 +25,8 @@ final class History<Object: SequentialObject> {
     }
 }
 
-/// Users of the cluster who keep sessions, take leases, and read and write keys, each one thing at a time, at
-/// whatever controller takes itself for the one that decides.
+/// Simulated clients that keep sessions, acquire leases, and read and write keys. Each runs one operation at
+/// a time, at any controller that considers itself active.
 final class CoordinationUsers {
     let keys = History<KeyObject>()
     let leases = History<LeaseObject>()
@@ -37,7 +37,7 @@ final class CoordinationUsers {
     private var users: [User] = []
     private var lastValue = 0
     private var lastTick: Int64 = 0
-    /// Who reads does not ask the quorum, as it must not be.
+    /// Injects a bug: reads are answered without confirmation by the quorum.
     var readsCarelessly = false
     var isResting = false
     private(set) var answeredCount = 0
@@ -81,7 +81,8 @@ final class CoordinationUsers {
         return name
     }
 
-    /// - Parameter onlyReading: nothing is changed, so that nobody waits for a controller that cannot answer.
+    /// Occasionally starts a random client's next operation at the controller.
+    /// - Parameter onlyReading: send only reads, so that no client blocks on a controller that cannot commit.
     func use(_ controller: Controller, onlyReading: Bool = false) {
         if isResting || below(4) > 0 { return }
         let user = users[below(users.count)]

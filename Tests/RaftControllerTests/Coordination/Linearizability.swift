@@ -11,7 +11,7 @@ protocol SequentialObject: Hashable {
 struct RecordedOperation<Operation> {
     var operation: Operation
     let begin: Int64
-    /// When the answer was there. Nil: nobody knows whether it took effect, or when, or whether it yet will.
+    /// The time of the response. Nil if there was none: the operation may take effect at any time, or never.
     var end: Int64?
 }
 
@@ -33,7 +33,7 @@ struct LinearizabilityCheck<Object: SequentialObject> {
 
     /// Whether there is such an order.
     static func holds(_ history: [RecordedOperation<Object.Operation>], from object: Object) -> Bool {
-        // Operations of which nobody knows come last: few of them are needed to explain the others.
+        // Operations with an unknown outcome sort last: few of them are needed to explain the others.
         let sorted = history.sorted { ($0.end ?? .max, $0.begin) < ($1.end ?? .max, $1.begin) }
         var check = LinearizabilityCheck(history: sorted)
         let words = [UInt64](repeating: 0, count: history.count / 64 + 1)

@@ -27,7 +27,7 @@ struct LinearizabilityTests {
     func explained() {
         #expect(holds(put("a", 5, 0, 10), read(nil, 0, 1, 3), read("a", 5, 4, 6)))
         #expect(holds(put("a", 5, 0, 10), put("b", 4, 0, 10), read("a", 5, 11, 12)))
-        // Nobody knows of a write, and then it is there, or never.
+        // A write with an unknown outcome may take effect later, or never.
         #expect(holds(put("a", nil, 0, nil), read(nil, 0, 1, 2), read("a", 9, 50, 51)))
         #expect(holds(put("a", nil, 0, nil), read(nil, 0, 1, 2), read(nil, 0, 50, 51)))
         #expect(holds(put("a", nil, 0, nil), put("b", 9, expected: 7, 3, 4)))
@@ -39,7 +39,7 @@ struct LinearizabilityTests {
         #expect(!holds(put("a", 5, 0, 10), read("a", 5, 1, 3), read(nil, 0, 4, 6)))
         // An old value after a new one was answered.
         #expect(!holds(put("a", 5, 0, 1), put("b", 6, 2, 3), read("a", 5, 4, 5)))
-        // A version that shrinks, one that nobody gave, and one that two were given.
+        // A version that decreases, one that no write produced, and two writes that expect the same one.
         #expect(!holds(put("a", 5, 0, 1), put("b", 4, 2, 3)))
         #expect(!holds(put("a", 5, 0, 1), read("a", 6, 2, 3)))
         #expect(!holds(put("a", 5, 0, 1), put("b", 6, expected: 5, 2, 9), put("c", 7, expected: 5, 2, 9)))

@@ -37,12 +37,12 @@ struct QuorumPromises {
 /// - no controller gives up.
 struct QuorumChecker {
     let promises = Box(QuorumPromises())
-    /// Who decided in each epoch.
+    /// The node ID of the active controller in each epoch.
     private(set) var deciders: [LeaderEpoch: Int32] = [:]
-    /// By offset, what the image of whoever got there first was.
+    /// The metadata image of the first node that reached each offset.
     private var images: [Offset: MetadataImage] = [:]
     private var lastOffset = Offset.zero
-    /// How often somebody came to an offset at which somebody had been.
+    /// How often a node's image was compared with an earlier image at the same offset.
     private(set) var comparedCount = 0
 
     mutating func check(_ simulation: QuorumSimulation) throws {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import RaftController
 
-/// Those who ask the active controller for things, and remember what they are told.
+/// Simulated clients that submit commands to the active controller and record the outcomes.
 final class QuorumClients {
     private var generator: SeededGenerator
     private var nextName = 0

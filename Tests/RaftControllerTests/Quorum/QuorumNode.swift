@@ -248,7 +248,8 @@ final class QuorumNode: QuorumPeers {
             configuration.clusterID = "simulated"
             configuration.directoryID = QuorumSimulation.directory(node.id)
             configuration.voters = simulation.voters
-            // Whoever was away for long knows voters that are none any more, or have moved.
+            // A node that was down for long may know only removed or moved voters, so it needs bootstrap
+            // nodes.
             configuration.bootstrapNodes = simulation.voters.map(\.id).filter { $0 != node.id }
                 .map(QuorumNode.settingsID)
             configuration.endpoints = QuorumSimulation.voter(node.id, port: node.port).endpoints

@@ -22,7 +22,7 @@ final class QuorumSimulation {
     private var underWay = DeadlineQueue<Packet>()
     /// Pairs between which nothing gets through, in this direction.
     private var blocked: Set<[Int32]> = []
-    /// A node that hears nobody, and that nobody hears, also while it is calm.
+    /// A node that is isolated from the network in both directions, even while `isCalm` is set.
     var cutOff: Int32?
     /// How rare faults are: 1 to 4.
     private let mildness: UInt64
@@ -30,7 +30,7 @@ final class QuorumSimulation {
     var isCalm = false
     var checker = QuorumChecker()
     let clients: QuorumClients
-    /// Others, who keep sessions, leases and keys.
+    /// Optional simulated clients of sessions, leases and keys.
     var users: CoordinationUsers?
     private(set) var crashCount = 0
     private(set) var partitionCount = 0
@@ -42,8 +42,8 @@ final class QuorumSimulation {
     /// - Parameters:
     ///   - voterCount: their IDs begin at 1.
     ///   - observerCount: nodes that follow and do not vote; their IDs come after.
-    ///   - snapshotByteCount: of log between snapshots; small, so that whoever was away needs one.
-    ///   - knowsDisks: false: the voters are configured by number only (kraft.version 0).
+    ///   - snapshotByteCount: log bytes between snapshots; small, so that a lagging node needs a snapshot.
+    ///   - knowsDisks: if false, the voters are configured by node ID only (kraft.version 0).
     init(
         seed: UInt64, voterCount: Int32 = 3, observerCount: Int32 = 0, snapshotByteCount: Int64 = 3000,
         knowsDisks: Bool = true
@@ -150,9 +150,10 @@ final class QuorumSimulation {
         }
     }
 
-    /// Whether all know where everybody is and who votes, somebody else among them, and no change of that is
-    /// under way. When all had moved at once nobody would find anybody; an only voter has nobody to tell; and
-    /// one that has not heard of its vote yet does not know that it has to.
+    /// Whether the node may change its address: all other nodes agree on the voters and their addresses,
+    /// there is another voter, and no voter change is pending. Otherwise the nodes could lose each other: if
+    /// all move at once, if the only voter moves, or if the node does not know yet that it is a voter and
+    /// must announce its address.
     private func canMove(_ node: QuorumNode) -> Bool {
         if node.lastVoters == [node.id] { return false }
         return nodes.allSatisfy { other in
@@ -169,7 +170,7 @@ final class QuorumSimulation {
 
     // MARK: Time
 
-    /// A millisecond or more of everybody's life.
+    /// Advances all nodes and the network by at least one millisecond.
     func step() throws {
         clock.advance(milliseconds: 1)
         try deliver()
@@ -228,7 +229,7 @@ final class QuorumSimulation {
         return Int(milliseconds - begin)
     }
 
-    /// Who is where, and what each knows of that.
+    /// Describes each node's address and the voter addresses that it knows, for failure messages.
     private var situation: String {
         nodes.map { node in
             let known = (node.process?.controller.voterEndpoints ?? [:]).sorted { $0.key < $1.key }
@@ -238,7 +239,7 @@ final class QuorumSimulation {
         }.joined(separator: "; ")
     }
 
-    /// All faults end: one decides, and goes on doing so, and everybody comes to have everything.
+    /// Ends all faults and runs until there is a stable active controller and all nodes have caught up.
     func settle() throws {
         isCalm = true
         for node in nodes {
