@@ -3,7 +3,7 @@
 
 public import RecordFormat
 
-/// Tells which brokers, topics and partitions there are, and who leads them. May create topics on the way.
+/// Describes the brokers, topics and partitions, with the leader of each. May create topics.
 ///
 /// Request of the API Metadata, versions 0-13, flexible from 9.
 public struct MetadataRequest: RequestMessage {
@@ -123,7 +123,7 @@ public struct MetadataRequest: RequestMessage {
     }
 }
 
-/// Tells which brokers, topics and partitions there are, and who leads them. May create topics on the way.
+/// Describes the brokers, topics and partitions, with the leader of each. May create topics.
 ///
 /// Response of the API Metadata, versions 0-13, flexible from 9.
 public struct MetadataResponse: ResponseMessage {
