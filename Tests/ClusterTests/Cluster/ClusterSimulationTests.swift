@@ -1,6 +1,9 @@
 import CStableHashing
 import Testing
 
+@testable import Broker
+@testable import Replication
+
 @Suite("Whole nodes under faults")
 struct ClusterSimulationTests {
     @Test("no acknowledged record, transaction or committed offset is lost, and none is seen twice")
@@ -70,8 +73,29 @@ struct ClusterSimulationTests {
         let faults: [ClusterFault] = [.kill, .losePower, .pause, .slowDisk, .bridge, .cutOneWay]
         for seed in 1...60 as ClosedRange<UInt64> {
             let simulation = try ClusterSimulation(seed: seed, faults: faults, bug: bug)
+            if bug == .shrinksAlone { plantShrinking(simulation) }
             if simulation.run(faultMilliseconds: 2500) != nil { return }
         }
         Issue.record("\(bug) was not found")
+    }
+
+    /// A leader applies a removal only when the metadata have it, so the false answer of `FrameTampering`
+    /// just keeps the request from the controller, and the removal is applied here. The two brokers that are
+    /// cut from each other both reach the active controller, so that neither is fenced.
+    private func plantShrinking(_ simulation: ClusterSimulation) {
+        simulation.plantInNode = { node in
+            for leader in node.leaders {
+                guard let members = leader.inSync.pending?.proposal.inSyncReplicas.map(\.nodeID),
+                    members.count < leader.inSync.committed.count
+                else { continue }
+                var assignment = leader.assignment
+                assignment.inSyncReplicas = members
+                node.replicas(with: leader.partition).apply(assignment, nodeID: node.id)
+            }
+        }
+        simulation.schedule(after: 1_000_000_000) {
+            let others = simulation.servers.filter { $0.node?.host?.controller.isActive != true }
+            simulation.network.cuts.cutBothWays(others[0].id, others[1].id)
+        }
     }
 }
