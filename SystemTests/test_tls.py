@@ -1,6 +1,9 @@
 """Real clients and curl over TLS."""
 
+import contextlib
 import json
+import socket
+import ssl
 
 import pytest
 
@@ -77,6 +80,24 @@ def test_rest_health_and_metrics_are_served_on_the_same_listener(system, certifi
         "--header", "Content-Type: application/json", "--data-binary", f"@{body}", partition
     )
     assert value in curl(partition)
+    assert broker.stop() == 0
+
+
+def test_connections_that_stay_open_after_their_http_response_are_limited(system, certificates):
+    limits = {"max.connections": "5", "dmq.http.max.connections": "3"}
+    broker = system.broker({"listeners": "SSL://127.0.0.1:0", **limits, **stores(certificates)})
+    host, port = broker.address.split(":")
+    context = ssl.create_default_context(cafile=certificates / "ca.pem")
+    served = 0
+    with contextlib.ExitStack() as kept:
+        for _ in range(100):
+            with contextlib.suppress(OSError):
+                plain = kept.enter_context(socket.create_connection((host, int(port)), timeout=30))
+                client = kept.enter_context(context.wrap_socket(plain, server_hostname=host))
+                client.sendall(b"GET /health/live HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+                served += client.recv(1000).startswith(b"HTTP/1.1 200")
+    # A few more may arrive before the broker has noticed that the earlier ones are finished.
+    assert 5 <= served < 50
     assert broker.stop() == 0
 
 

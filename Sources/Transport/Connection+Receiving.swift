@@ -296,6 +296,7 @@ extension Connection {
     func endHTTP() {
         relay = nil
         if phase != .http { return }
+        owner?.httpEnded(self)
         closesWhenSent = .http
         noteFrameBegun()
         flush()

@@ -14,6 +14,8 @@ protocol ConnectionOwner: AnyObject {
     func frameArrived(_ frame: BufferSlice, _ connection: Connection)
     /// Offers a connection that speaks HTTP to the node's HTTP server. Returns true if the server took it.
     func adoptHTTP(_ connection: Connection) -> Bool
+    /// The HTTP server has finished with a TLS connection, which stays open until the peer closes it.
+    func httpEnded(_ connection: Connection)
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool)
 }
 

@@ -116,6 +116,9 @@ public final class ConnectionLimits: Sendable {
     /// Takes an admitted connection out of the node's total. It still counts for its address.
     func removeFromTotal() { state.withLock { $0.total -= 1 } }
 
+    /// Undoes `removeFromTotal`, even if the total then exceeds its limit.
+    func addToTotal() { state.withLock { $0.total += 1 } }
+
     func release(_ host: HostAddress, isInTotal: Bool = true) {
         state.withLock { state in
             if isInTotal { state.total -= 1 }

@@ -239,7 +239,7 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     private let log: Logger
     private let makeHandler: @Sendable (Lane) -> any FrameHandler
     private var handler: (any FrameHandler)?
-    /// Connections that the HTTP interface has adopted. Those with TLS stay open here to relay its bytes.
+    /// Connections that the HTTP server has adopted. Those with TLS stay open here to relay its bytes.
     private var adopted: Set<ObjectIdentifier> = []
 
     init(
@@ -293,6 +293,11 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
         }
         http.adopt(socket, listener: configuration.name)
         return true
+    }
+
+    /// The HTTP server's limit no longer counts the connection, so the node's total must.
+    func httpEnded(_ connection: Connection) {
+        if adopted.remove(ObjectIdentifier(connection)) != nil { limits.addToTotal() }
     }
 
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool) {

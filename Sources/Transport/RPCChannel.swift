@@ -97,6 +97,8 @@ public final class RPCChannel: ConnectionOwner {
 
     func adoptHTTP(_ connection: Connection) -> Bool { false }
 
+    func httpEnded(_ connection: Connection) {}
+
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool) {
         if let connectTimer { lane.cancel(connectTimer) }
         connectTimer = nil

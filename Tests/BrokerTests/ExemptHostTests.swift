@@ -40,6 +40,13 @@ struct ExemptHostTests {
         #expect(try (0..<3).map { _ in try admit("192.0.2.2") } == [nil, nil, .tooManyFromAddress])
     }
 
+    @Test("a broker does not exempt a voter on its own machine")
+    func voterOnSameMachine() throws {
+        let voters = "2@192.0.2.1:9093,3@second:9092"
+        let limits = try limits([("controller.quorum.voters", voters), ("max.connections", "1")])
+        #expect(limits.settings.nodeAddresses == [try host("192.0.2.2")])
+    }
+
     @Test("the names of voters are looked up only if there is a limit")
     func withoutLimit() throws {
         #expect(try limits([]).settings.nodeAddresses.isEmpty)

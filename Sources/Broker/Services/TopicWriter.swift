@@ -47,7 +47,8 @@ final class TopicWriter {
         done: @escaping (Outcome) -> Void
     ) {
         // A foreign record in one of these would keep its coordinator from loading.
-        if InternalTopics.contains(partition.topic) {
+        if [InternalTopic.consumerOffsets.name, InternalTopic.transactionState.name].contains(partition.topic)
+        {
             return done(.failure(.refused(.invalidTopicException)))
         }
         let lane = broker.core.lane
