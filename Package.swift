@@ -295,7 +295,7 @@ let package = Package(
                 "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
                 "Transport", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators",
                 "Security", "Broker", "SimulationKit",
-                "CAllocationCounter", "ProtocolSchema",
+                "CAllocationCounter", "ProtocolSchema", "ClusterRules",
             ]),
         tests(
             "DMQClientTests",

@@ -1,14 +1,15 @@
 import Base
 import ClusterMetadata
+import ClusterRules
 import Foundation
 import KafkaProtocol
-import RaftController
 import RecordFormat
 import Security
 import SimulationKit
 import Testing
 
 @testable import Broker
+@testable import RaftController
 @testable import Replication
 
 /// Names that differ in their bytes, but that the standard library takes for equal.

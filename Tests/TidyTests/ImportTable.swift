@@ -194,7 +194,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema",
+            "Broker", "SimulationKit", "CAllocationCounter", "ProtocolSchema", "ClusterRules",
         ], system: testing + ["Synchronization"]),
     ModuleRule("CStableHashing", level: 0, []),
     ModuleRule(

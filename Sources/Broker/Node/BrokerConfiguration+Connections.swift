@@ -17,9 +17,10 @@ extension BrokerConfiguration {
     private func addressesOfOtherVoters(_ addresses: (String) -> [HostAddress]) -> Set<HostAddress> {
         guard let interBrokerListener, !listenersOfNodes.contains(interBrokerListener) else { return [] }
         // A broker that is no voter may share its machine with one.
-        let listening = listeners.flatMap { [$0.bind, $0.advertised ?? $0.bind] }.filter { !$0.isWildcard }
-        let own = (listening + voters.filter { $0.nodeID == nodeID }.map(\.address)).flatMap {
-            addresses($0.host.isEmpty ? Machine.hostName : $0.host)
+        let bound = listeners.map(\.bind).filter { !$0.isWildcard }
+        let asVoter = voters.filter { $0.nodeID == nodeID }.map(\.address)
+        let own = (bound + listeners.compactMap(\.advertised) + asVoter).flatMap {
+            addresses($0.isWildcard ? Machine.hostName : $0.host)
         }
         let all = voters.flatMap { addresses($0.address.host) }
         return Set(all.filter { !$0.isLoopback }).subtracting(own)
