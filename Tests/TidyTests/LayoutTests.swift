@@ -13,7 +13,9 @@ func deadFileFaults(_ files: [ProjectFile]) -> [Fault] {
     let withoutDeclarations = ["main.swift", "NamesImport.swift"]
     return zip(files, words).compactMap { file, words in
         guard file.path.hasPrefix("Sources/"), !withoutDeclarations.contains(file.name) else { return nil }
-        let isAlive = zip(words, words.dropFirst()).contains { keywords.contains($0) && fileCounts[$1] != 1 }
+        let names = zip(words, words.dropFirst()).filter { keywords.contains($0.0) }.map(\.1)
+        // The uses of an initializer in an extension cannot be found by a name.
+        let isAlive = names.isEmpty ? words.contains("init") : names.contains { fileCounts[$0] != 1 }
         return isAlive
             ? nil : Fault(path: file.path, line: 0, message: "nothing uses what it declares: remove it")
     }

@@ -1,3 +1,5 @@
+internal import Base
+
 /// The names of one call that are no valid topic names, but that Swift's `String` takes for equal to another
 /// name of the call, such as `KYC` spelled with the Kelvin sign next to `KYC`. A result by topic has one
 /// entry for both, so the failure of one could hide the outcome of the other.
