@@ -42,8 +42,10 @@ struct ExemptHostTests {
 
     @Test("a broker does not exempt a voter on its own machine")
     func voterOnSameMachine() throws {
-        let voters = "2@192.0.2.1:9093,3@second:9092"
-        let limits = try limits([("controller.quorum.voters", voters), ("max.connections", "1")])
+        let limits = try limits([
+            ("process.roles", "broker"), ("controller.quorum.voters", "2@192.0.2.1:9093,3@second:9092"),
+            ("max.connections", "1"),
+        ])
         #expect(limits.settings.nodeAddresses == [try host("192.0.2.2")])
     }
 

@@ -88,14 +88,13 @@ final class TestNode {
             node.stop()
             isDone.withLock { $0 = true }
         }
-        for _ in 0..<Self.stopMilliseconds where isBegun == true && !isDone.withLock({ $0 }) {
+        // The clock must move until the end: the other thread may set its timers at any later moment.
+        while isBegun == true && !isDone.withLock({ $0 }) {
             clock.advance(milliseconds: 1)
             node.lanes.performAndWait { _ in }
         }
         workers.finish()
     }
-
-    private static let stopMilliseconds = 600
 
     var port: UInt16 { node.listeners[0].address.port }
 

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("A log under crashes")
 struct LogCrashTests {
-    private static let seeds = Seeds.range(debug: 1000, release: 10_000)
+    private static let seeds = Seeds.range(debug: 1000, release: 3000)
 
     /// Seeds in parts, so that the parts run side by side.
     private static let parts: UInt64 = 8

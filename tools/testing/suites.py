@@ -36,6 +36,7 @@ _SPECIAL = [
     Suite("ClusterTests", Load.SIMULATES),
     Suite("SimulationTests", Load.SIMULATES),
     Suite("RaftConsensusTests", Load.SIMULATES, uses_libraries=False),
+    Suite("RaftControllerTests"),
     Suite("CommandTests", Load.WAITS, packages=("curl", "kcat", "sqlite3", "valgrind")),
     Suite("DMQClientTests", Load.WAITS, uses_python=True),
     Suite("BrokerTests", Load.WAITS),

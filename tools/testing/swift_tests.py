@@ -110,8 +110,10 @@ def read_results(events: Iterator[dict[str, Any]], tests: Sequence[str]) -> list
     issues: dict[str, list[str]] = {}
     results: list[Result] = []
     for event in events:
-        # An event's identifier ends with the source location, which the list of tests leaves out.
-        test = re.sub(r"/[^/]+\.swift:\d+:\d+$", "", event.get("testID", ""))
+        # An event's identifier ends with the source location. The list has that only for ambiguous names.
+        test = event.get("testID", "")
+        if test not in tests:
+            test = re.sub(r"/[^/]+\.swift:\d+:\d+$", "", test)
         if test not in tests:
             continue
         now = event["instant"]["absolute"]

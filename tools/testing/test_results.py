@@ -33,19 +33,22 @@ class ResultTests(unittest.TestCase):
         self.enterContext(mock.patch.object(processes, "LOGS", self.folder))
         self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
 
-    def summary(self, events, ending="exit 0", time_limit=None):
+    def summary(self, events, ending="exit 0", time_limit=None, listed=(FIRST, SECOND)):
         bundle = self.folder / "bundle"
         lines = " ".join(shlex.quote(line) for line in events)
         bundle.write_text(f"#!/bin/sh\nprintf '%s\\n' {lines} >{self.folder}/BaseTests.A.jsonl\n{ending}\n")
         bundle.chmod(0o755)
         report = Report()
-        jobs = swift_tests.plan_jobs([Suite("BaseTests")], [FIRST, SECOND])
+        jobs = swift_tests.plan_jobs([Suite("BaseTests")], listed)
         swift_tests.run_jobs(report, bundle, jobs, time_limit)
         report.print_summary()
         return self.output.getvalue().splitlines()[-1]
 
     def test_tests_that_end_without_an_issue_pass(self):
         self.assertEqual(self.summary(passing(FIRST) + passing(SECOND)), "2 passed, 0 failed")
+
+    def test_a_test_may_be_listed_with_its_source_location(self):
+        self.assertEqual(self.summary(passing(FIRST), listed=[FIRST + "/A.swift:3:6"]), "1 passed, 0 failed")
 
     def test_an_issue_fails_its_test(self):
         issue = event("issueRecorded", SECOND, issue={}, messages=[{"text": "seed 7"}])

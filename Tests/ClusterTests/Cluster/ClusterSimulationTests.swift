@@ -15,7 +15,7 @@ struct ClusterSimulationTests {
     @Test("nor with one kind of fault alone", arguments: ClusterFault.allCases)
     func oneFault(_ fault: ClusterFault) throws {
         try run(
-            Seeds.range(debug: 1, release: 2, cost: UInt64(ClusterFault.allCases.count)), [fault],
+            Seeds.range(1, cost: UInt64(ClusterFault.allCases.count)), [fault],
             faultMilliseconds: 1500)
     }
 

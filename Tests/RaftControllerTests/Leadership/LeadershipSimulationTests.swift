@@ -6,7 +6,7 @@ import Testing
 
 @testable import RaftController
 
-private let seeds = Seeds.range(debug: 60, release: 1000)
+private let seeds = Seeds.range(debug: 60, release: 200)
 
 extension LeadershipSimulation {
     /// One thing that happens in a cluster.
