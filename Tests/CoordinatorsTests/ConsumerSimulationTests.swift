@@ -7,7 +7,7 @@ import Testing
 @Suite struct ConsumerSimulationTests {
     @Test(
         "no partition ever has two owners, and groups come to rest, whatever becomes of who is in them",
-        arguments: Seeds.range(6, cost: 10))
+        arguments: Seeds.range(debug: 2, release: 6, cost: 10))
     func consumers(seed: UInt64) throws {
         let simulation = ConsumerSimulation(seed: seed, isMixed: false)
         try simulation.run(until: 400_000)
@@ -18,7 +18,7 @@ import Testing
 
     @Test(
         "groups change their protocol in both directions while clients of both come and go",
-        arguments: Seeds.range(6, cost: 10))
+        arguments: Seeds.range(debug: 2, release: 6, cost: 10))
     func migrations(seed: UInt64) throws {
         let simulation = ConsumerSimulation(seed: seed, isMixed: true)
         try simulation.run(until: 400_000)

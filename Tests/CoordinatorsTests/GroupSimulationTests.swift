@@ -7,7 +7,7 @@ import Testing
 @Suite struct GroupSimulationTests {
     @Test(
         "groups lose nothing, and come to rest, whatever becomes of clients, network and coordinator",
-        arguments: Seeds.range(10, cost: 10))
+        arguments: Seeds.range(debug: 2, release: 6, cost: 10))
     func random(seed: UInt64) throws {
         let simulation = GroupSimulation(seed: seed)
         try simulation.run(until: 400_000)

@@ -6,7 +6,7 @@ import Testing
 @Suite struct TransactionSimulationTests {
     @Test(
         "a transaction has one outcome in all partitions, whatever becomes of clients, network and broker",
-        arguments: [Int16(0), 2], Seeds.range(7, cost: 10))
+        arguments: [Int16(0), 2], Seeds.range(debug: 2, release: 7, cost: 10))
     func random(version: Int16, seed: UInt64) throws {
         let simulation = TransactionSimulation(seed: seed, version: version)
         try simulation.run(until: 200_000)

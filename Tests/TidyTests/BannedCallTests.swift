@@ -111,6 +111,9 @@ let bannedCalls: [BannedCall] = [
         /\b(?:(?:monotonic|wallClock)Milliseconds(?:\(\))?|(?:now|timestamp)\.rawValue) [-+]\s/,
         "settings and timestamps may be any number: use addingSaturated or subtractingSaturated",
         in: inProduct),
+    BannedCall(
+        ["Service"], /\b(?!LaneService)[A-Z]\w+Service\b/, "a lane knows its services only as LaneService",
+        in: { $0.path.hasPrefix("Sources/Broker/Lane/") }),
     BannedCall(["Ounchecked"], /-Ounchecked/, "checks stay on in release builds", in: everywhere),
 ]
 
@@ -195,6 +198,7 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
             ("Tests/BaseTests/A.swift", "@Test(.disabled()) func f() {}"),
             ("Sources/Base/A.swift", "struct LogHelper {}"),
             ("Sources/Broker/A.swift", "let end = now + UInt64(pause) * 1_000_000"),
+            ("Sources/Broker/Lane/A.swift", "let groups: GroupService"),
             ("Sources/Broker/A.swift", "let age = now.rawValue - first"),
             ("Sources/Coordinators/A.swift", "let end = now.monotonicMilliseconds + pause"),
         ])
