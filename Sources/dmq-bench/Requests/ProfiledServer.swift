@@ -11,14 +11,21 @@ final class ProfiledServer {
     /// One lane, so that no work is handed from one to another by chance; and epoll, because valgrind does
     /// not know all of io_uring.
     private static let settings = ["dmq.lanes=1", "dmq.io.back.end=epoll", "dmq.log.level=error"]
+    /// Periodic work that visits all partitions. On a slow machine it would begin during the run, and count
+    /// towards the requests of that moment.
+    private static let postponedIntervals = [
+        "log.flush.offset.checkpoint.interval.ms", "log.flush.start.offset.checkpoint.interval.ms",
+        "replica.high.watermark.checkpoint.interval.ms", "log.retention.check.interval.ms",
+        "leader.imbalance.check.interval.seconds",
+    ]
 
     init(_ options: BrokerOptions, _ directory: WorkDirectory) throws {
         path = try directory.makeDirectory("profile")
         // Valgrind does not read all that Swift says for debuggers.
         let program = "\(path)/dmq"
         try Self.run(["objcopy", "--strip-debug", options.server, program], package: "binutils")
-        let settings =
-            Self.settings + ["dmq.ack.durability=\(options.durability.rawValue)"] + options.settings
+        var settings = Self.settings + Self.postponedIntervals.map { "\($0)=86400000" }
+        settings += ["dmq.ack.durability=\(options.durability.rawValue)"] + options.settings
         let command =
             [
                 "DMQ_VALGRIND=1", "valgrind", "--quiet", "--tool=callgrind",
