@@ -6,12 +6,14 @@ import Testing
 
 @Suite struct ConsumerSimulationTests {
     @Test(
-        "no partition ever has two owners, and groups come to rest, whatever becomes of who is in them",
+        "no partition ever has two owners, and groups come to rest, whatever happens to their members",
         arguments: Seeds.range(debug: 2, release: 6, cost: 10))
     func consumers(seed: UInt64) throws {
         let simulation = ConsumerSimulation(seed: seed, isMixed: false)
         try simulation.run(until: 400_000)
         try simulation.settle()
+        // Not every seed meets every kind of event. The default seeds must.
+        guard Seeds.requestedCount == nil else { return }
         #expect(simulation.crashCount > 1 && simulation.assignmentCount > 100)
         #expect(simulation.refusedStrayCount > 5)
     }
@@ -23,6 +25,8 @@ import Testing
         let simulation = ConsumerSimulation(seed: seed, isMixed: true)
         try simulation.run(until: 400_000)
         try simulation.settle()
+        // Not every seed meets every kind of event. The default seeds must.
+        guard Seeds.requestedCount == nil else { return }
         #expect(simulation.crashCount > 1 && simulation.migrationCount > 1 && simulation.strayCount > 10)
     }
 

@@ -12,6 +12,8 @@ import Testing
         let simulation = GroupSimulation(seed: seed)
         try simulation.run(until: 400_000)
         try simulation.settle()
+        // Not every seed meets every kind of event. The default seeds must.
+        guard Seeds.requestedCount == nil else { return }
         #expect(simulation.crashCount > 1 && simulation.rebalanceCount > 50)
         #expect(simulation.checker.commitCount > 100 && simulation.checker.fetchCount > 100)
         #expect(simulation.checker.assignmentCount > 50)

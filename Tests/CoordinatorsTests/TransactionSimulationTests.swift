@@ -11,12 +11,14 @@ import Testing
         let simulation = TransactionSimulation(seed: seed, version: version)
         try simulation.run(until: 200_000)
         #expect(try simulation.settle() == [])
+        // Not every seed meets every kind of event. The default seeds must.
+        guard Seeds.requestedCount == nil else { return }
         #expect(simulation.crashCount > 2 && simulation.fencedCount > 2)
         #expect(simulation.committedCount > 50 && simulation.told.count > 50)
         #expect(simulation.questionCount > 100)
     }
 
-    @Test("without the questions that partitions ask the coordinator, one is found that is torn")
+    @Test("without transaction verification the simulation finds a partial transaction")
     func canary() throws {
         let isFound = try (UInt64(1)...20).contains { seed in
             let simulation = TransactionSimulation(seed: seed, version: 0, isVerified: false)
