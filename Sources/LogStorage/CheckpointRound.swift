@@ -63,6 +63,8 @@ struct CheckpointPart {
     fileprivate let times: MappedIndex.Unsynced?
     fileprivate let transactions: TransactionIndex.Unsynced?
     fileprivate let snapshot: SnapshotDraft?
+    /// The journal must have retired this frame before the recovery point is applied.
+    fileprivate var journalSequence: UInt64 = 0
     fileprivate var failure: IOError?
 
     /// A producer snapshot at the log end offset. It is first written under a temporary name, so that
@@ -131,7 +133,8 @@ extension PartitionLog {
             segment: segments.active,
             offsets: segments.active.openedOffsetIndex?.unsynced,
             times: segments.active.openedTimeIndex?.unsynced,
-            transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot)
+            transactions: segments.active.openedTransactionIndex?.unsynced, snapshot: snapshot,
+            journalSequence: journalSequence)
     }
 
     /// Marks the indexes in `part` as synced and gives its producer snapshot its final name. Returns the
@@ -182,6 +185,10 @@ extension LogManager {
             }
             // Skip a log that was first changed after this checkpoint began: its files were not synced.
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
+            guard part.log.retireJournalEntries(through: part.journalSequence) else {
+                round.parts.append(part)
+                return true
+            }
             let hasEpochs = part.log.leaderEpochs.unwrittenFrom != nil
             do {
                 let point = try part.log.applyCheckpointPart(part)
@@ -210,6 +217,9 @@ extension LogManager {
     public func checkpoint() throws(LogError) {
         let round = beginCheckpoint()
         round.syncLogs()
+        for part in round.parts where part.directory.failure == nil {
+            try part.log.awaitRetirement(through: part.journalSequence)
+        }
         while applyRound(round) {}
         try round.writeFiles()
         try finish(round)

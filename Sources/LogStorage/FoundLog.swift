@@ -57,7 +57,7 @@ extension LogStore {
             case .leave: return nil
             case .open(let settings, let topicID):
                 var log = try readLog(found, settings, context)
-                if metadata == nil, let topicID { try log.write(topicID) }
+                try log.identify(metadata, orWrite: topicID)
                 return log
             case .setAside(let reason):
                 try setAside(found, reason, newID())

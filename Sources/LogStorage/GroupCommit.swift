@@ -14,7 +14,7 @@ protocol GroupCommitOwner: AnyObject {
 }
 
 /// Group commit for one log. Collects the appends of one event-loop iteration and writes them with one system
-/// call. All appends that need durability share one fdatasync.
+/// call. All appends that need durability share one fdatasync, or an entry in the lane's `Journal`.
 ///
 /// The log has three end offsets:
 ///
@@ -23,20 +23,27 @@ protocol GroupCommitOwner: AnyObject {
 /// - `syncedEndOffset` is the lowest. Records below it survive a power failure.
 ///
 /// At most one asynchronous write and one sync of the active segment are in flight. Later appends wait and
-/// share the next one. After a roll, the old segment is synced in the background, and `syncedEndOffset` does
-/// not pass its end before that sync has completed.
+/// share the next one. The files of a roll are synced in the background, and `syncedEndOffset` does not pass
+/// the old segment's end before that has completed.
 final class GroupCommit: AppendCompletionHandler {
     private(set) var queuedEndOffset: Offset
     private(set) var writtenEndOffset: Offset
-    private(set) var syncedEndOffset: Offset
+    private var progress: SyncProgress
+    /// The log's connection to the journal; nil if the log always syncs its segments.
+    private(set) var journaled: JournaledLog?
 
     /// The active segment's file. The next write goes to `pendingPosition` in it.
     private var file: any File
+    private var segmentBaseOffset: Offset
     private(set) var pendingPosition: Int64
     private var pending: [BufferSlice] = []
     /// The buffers of the write in flight. Swapped with `pending`, so that neither array is reallocated.
     private var inFlight: [BufferSlice] = []
     private(set) var pendingByteCount = 0
+    /// The bytes written since the last sync began that the journal does not have.
+    private var uncoveredByteCount = 0
+    /// The syncs of a new log that must complete before its first write; see `PendingLogCreation`.
+    private var creationSyncs: FileSyncs?
     /// Whether an unsynced append needs a sync that has not been started yet.
     private var wantsSync = false
     /// Whether all appends that wait for the next sync allow that sync to be delayed. Only meaningful while
@@ -57,29 +64,16 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// The write in flight and its end offset. Only used with `AppendMethod.queued`.
     private var writeInFlight: (token: CompletionToken, endOffset: Offset, byteCount: Int)?
-    /// One entry for each sync in flight, oldest first.
-    private var tickets: [SyncTicket] = []
-    private var activeSyncIsInFlight = false {
+    /// Whether appends wait for the sync in flight.
+    private var isInWave = false {
         didSet {
-            if activeSyncIsInFlight != oldValue { wave.count += activeSyncIsInFlight ? 1 : -1 }
+            if isInWave != oldValue { wave.count += isInWave ? 1 : -1 }
         }
     }
     /// Counts the syncs in flight for all logs that share this log's thread and log directory.
     let wave: SyncWave
     private var nextToken: UInt64 = 0
     private var failure: IOError?
-    /// Whether a sync was requested or in flight when a write or sync failed. If so, `reset` requests a new
-    /// sync.
-    private var owesSync = false
-
-    private struct SyncTicket {
-        let token: UInt64
-        let endOffset: Offset
-        let isActiveSegment: Bool
-        let start: UInt64
-        var isDone = false
-    }
-
     /// When the pending appends reach this size, they are written at once instead of at the next `flush`.
     /// Collecting more would use more memory, and the bytes would leave the CPU cache before they are
     /// written.
@@ -88,14 +82,15 @@ final class GroupCommit: AppendCompletionHandler {
     static let flushSliceCount = 512
 
     init(
-        file: any File, position: Int64, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
+        segment: LogSegment, endOffset: Offset, syncedEndOffset: Offset, queue: any AppendQueue,
         appendMethod: AppendMethod, wave: SyncWave, owner: any GroupCommitOwner
-    ) {
-        self.file = file
-        pendingPosition = position
+    ) throws(IOError) {
+        file = try segment.file()
+        segmentBaseOffset = segment.baseOffset
+        pendingPosition = segment.byteCount
         queuedEndOffset = endOffset
         writtenEndOffset = endOffset
-        self.syncedEndOffset = min(syncedEndOffset, endOffset)
+        progress = SyncProgress(syncedEndOffset: min(syncedEndOffset, endOffset))
         self.queue = queue
         self.appendMethod = appendMethod
         self.wave = wave
@@ -106,20 +101,19 @@ final class GroupCommit: AppendCompletionHandler {
     private func reserveRoom() {
         pending.reserveCapacity(Self.flushSliceCount)
         if appendMethod == .queued { inFlight.reserveCapacity(Self.flushSliceCount) }
-        tickets.reserveCapacity(8)
+        progress.reserveRoom()
     }
 
-    /// The offset that may be checkpointed as the recovery point. Normally this is `syncedEndOffset`. After a
-    /// roll it stays below the end of the old segment until that segment, including its file size, is synced.
-    var recoveryPoint: Offset {
-        guard let unfinished = tickets.first(where: { !$0.isActiveSegment }) else { return syncedEndOffset }
-        return min(syncedEndOffset, unfinished.endOffset - 1)
-    }
+    var syncedEndOffset: Offset { progress.syncedEndOffset }
+    /// See `SyncProgress.recoveryPoint`.
+    var recoveryPoint: Offset { progress.recoveryPoint }
+    /// Whether the files of a roll, or of the new log, are still being synced.
+    var hasUnsyncedFiles: Bool { progress.hasUnsyncedFiles }
 
     /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }
 
-    var isIdle: Bool { pending.isEmpty && writeInFlight == nil && tickets.isEmpty }
+    var isIdle: Bool { pending.isEmpty && writeInFlight == nil && progress.isIdle }
 
     /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
     /// assigned.
@@ -142,7 +136,7 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     private func writeEarly() {
-        guard failure == nil, earlyFailure == nil else { return }
+        guard failure == nil, earlyFailure == nil, creationSyncs == nil else { return }
         do {
             try writePending()
         } catch {
@@ -153,6 +147,7 @@ final class GroupCommit: AppendCompletionHandler {
     /// Requests a sync of all appends so far; it starts with the next `flush`.
     func requestSync() {
         guard syncedEndOffset < queuedEndOffset else { return }
+        if progress.awaitsJournal { journaled?.journal.mayDelay = false }
         wantSync(mayDelay: false)
         noteFlush()
     }
@@ -176,7 +171,7 @@ final class GroupCommit: AppendCompletionHandler {
     @discardableResult
     func flush(holdsSync: Bool = false) -> Bool {
         isFlushNoted = false
-        guard failure == nil, let queue else { return false }
+        guard failure == nil, creationSyncs == nil, let queue else { return false }
         switch appendMethod {
         case .direct: return flushDirectly(queue, holdsSync)
         case .queued:
@@ -206,15 +201,32 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     /// Whether a sync of the active segment is requested and can start now.
-    private var canSync: Bool { wantsSync && !activeSyncIsInFlight && syncedEndOffset < writtenEndOffset }
+    private var canSync: Bool {
+        wantsSync && !progress.isSyncingActiveSegment && progress.coveredEndOffset < writtenEndOffset
+    }
 
     private func writePending() throws(IOError) {
         if pending.isEmpty { return }
         try file.write(pending, at: pendingPosition)
+        if wantsSync && stagePending() { wantsSync = false } else { uncoveredByteCount += pendingByteCount }
         pendingPosition += Int64(pendingByteCount)
         writtenEndOffset = queuedEndOffset
         forgetPending()
         hasUnreportedWrites = true
+    }
+
+    /// Copies the appends that were just written into the journal. That helps only if all earlier records are
+    /// durable or about to be; otherwise the segment needs a sync anyway.
+    /// - Returns: whether the journal took them.
+    private func stagePending() -> Bool {
+        guard let journaled, progress.coveredEndOffset == writtenEndOffset else { return false }
+        let extent = SegmentExtent(
+            segmentBaseOffset: segmentBaseOffset, position: pendingPosition, byteCount: pendingByteCount,
+            endOffset: queuedEndOffset)
+        let kind: JournalEntry.Kind = progress.isAnchored(at: writtenEndOffset) ? .append : .appendBehindSync
+        guard journaled.stage(pending, extent, kind, mayDelay: mayDelaySync) else { return false }
+        progress.noteStaged(writtenEndOffset..<queuedEndOffset)
+        return true
     }
 
     private func forgetPending() {
@@ -224,27 +236,21 @@ final class GroupCommit: AppendCompletionHandler {
 
     /// Starts one sync for all written appends. If a sync is in flight, the next one starts after it.
     private func syncActiveSegment(_ queue: any AppendQueue) {
-        guard wantsSync, !activeSyncIsInFlight else { return }
+        guard wantsSync, !progress.isSyncingActiveSegment else { return }
         wantsSync = false
-        guard syncedEndOffset < writtenEndOffset else { return }
-        activeSyncIsInFlight = true
-        queue.sync(file, addTicket(endOffset: writtenEndOffset, isActiveSegment: true), self)
+        guard progress.coveredEndOffset < writtenEndOffset else { return }
+        journaled?.noteDirectSync(byteCount: uncoveredByteCount)
+        queue.sync(file, addTicket(.appends, endOffset: writtenEndOffset), self)
     }
 
     private func flushThroughQueue(_ queue: any AppendQueue) {
         guard writeInFlight == nil else { return }
         if pending.isEmpty { return syncActiveSegment(queue) }
         // New appends wait for the sync in flight, so that they accumulate and share the next write and sync.
-        guard !activeSyncIsInFlight else { return }
+        guard !progress.isSyncingActiveSegment else { return }
         let durably = wantsSync
         wantsSync = false
-        let token: CompletionToken
-        if durably {
-            activeSyncIsInFlight = true
-            token = addTicket(endOffset: queuedEndOffset, isActiveSegment: true)
-        } else {
-            token = newToken()
-        }
+        let token = durably ? addTicket(.appends, endOffset: queuedEndOffset) : newToken()
         writeInFlight = (token, queuedEndOffset, pendingByteCount)
         swap(&pending, &inFlight)
         pendingByteCount = 0
@@ -256,19 +262,24 @@ final class GroupCommit: AppendCompletionHandler {
         return CompletionToken(rawValue: nextToken)
     }
 
-    private func addTicket(endOffset: Offset, isActiveSegment: Bool) -> CompletionToken {
+    private func addTicket(
+        _ purpose: SyncProgress.Purpose, endOffset: Offset, files: FileSyncs? = nil
+    ) -> CompletionToken {
         let token = newToken()
-        tickets.append(
-            SyncTicket(
-                token: token.rawValue, endOffset: endOffset, isActiveSegment: isActiveSegment,
-                start: wave.now))
+        progress.add(
+            SyncProgress.Ticket(
+                token: token.rawValue, purpose: purpose, endOffset: endOffset, start: wave.now, files: files,
+                remainingCount: files?.count ?? 1))
+        if purpose == .appends { isInWave = true }
+        wave.heldFileCount += files?.count ?? 0
+        uncoveredByteCount = 0
         return token
     }
 
     func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure error: IOError?) {
         // Ignore the completion of a request that is no longer tracked: it was started before a failure.
-        let isCurrent = writeInFlight?.token == token || ticketIndex(token) != nil
-        guard isCurrent, failure == nil else { return }
+        let index = progress.index(of: token.rawValue)
+        guard writeInFlight?.token == token || index != nil else { return }
         if let error { return fail(error) }
         switch event {
         case .written:
@@ -278,52 +289,101 @@ final class GroupCommit: AppendCompletionHandler {
             pendingPosition += Int64(write.byteCount)
             writtenEndOffset = write.endOffset
         case .synced:
-            completeSync(token)
+            guard let index, let ticket = progress.completeSync(at: index) else { return }
+            finishSync(ticket)
         }
         owner.groupCommitAdvanced()
         if !pending.isEmpty || wantsSync { noteFlush() }
     }
 
-    /// The index in `tickets` (the syncs in flight) of the sync with `token`. This is a plain loop because
-    /// `firstIndex(where:)` allocates in debug builds, and tests check that appends do not allocate.
-    private func ticketIndex(_ token: CompletionToken) -> Int? {
-        var index = 0
-        while index < tickets.count {
-            if tickets[index].token == token.rawValue { return index }
-            index += 1
+    private func finishSync(_ ticket: SyncProgress.Ticket) {
+        if ticket.purpose == .appends { isInWave = false }
+        if ticket.purpose == .creation { creationSyncs = nil } else { wave.noteSync(since: ticket.start) }
+        if let files = ticket.files {
+            wave.heldFileCount -= files.count
+            files.onSynced?()
         }
-        return nil
+        journaled?.noteSegmentSynced(through: progress.segmentEndOffset)
     }
 
-    private func completeSync(_ token: CompletionToken) {
-        guard let index = ticketIndex(token) else { return }
-        tickets[index].isDone = true
-        wave.noteSync(since: tickets[index].start)
-        if tickets[index].isActiveSegment { activeSyncIsInFlight = false }
-        // Removing the first element is cheap: the array has one sync for the active segment and one per
-        // roll.
-        while !tickets.isEmpty, tickets[0].isDone {
-            syncedEndOffset = max(syncedEndOffset, min(tickets[0].endOffset, writtenEndOffset))
-            tickets.remove(at: 0)
-        }
-    }
-
+    /// After a write has found the disk full, the syncs and journal entries of earlier appends go on. Any
+    /// other error is final.
     private func fail(_ error: IOError) {
-        guard failure == nil else { return }
+        guard failure?.meansNoRoom ?? true else { return }
         failure = error
-        owesSync = wantsSync || !tickets.isEmpty
-        activeSyncIsInFlight = false
+        if !error.meansNoRoom {
+            cancelSyncs()
+        } else if let write = writeInFlight, progress.index(of: write.token.rawValue) != nil {
+            progress.withdrawLastTicket()
+            isInWave = false
+            wantsSync = true
+        }
         earlyFailure = nil
         writeInFlight = nil
         inFlight.removeAll(keepingCapacity: true)
-        tickets.removeAll()
         forgetPending()
         queuedEndOffset = writtenEndOffset
         owner.groupCommitFailed(error)
     }
 
+    private func cancelSyncs() {
+        for ticket in progress.tickets where ticket.remainingCount > 0 {
+            wave.heldFileCount -= ticket.files?.count ?? 0
+        }
+        progress.cancel()
+        isInWave = false
+        creationSyncs = nil
+    }
+
+    // MARK: The journal
+
+    /// Lets small appends use the journal from now on.
+    func join(_ log: JournaledLog) {
+        journaled = log
+        log.commit = self
+    }
+
+    /// The journal has made its entries of this log durable below `offset`.
+    func noteJournaled(through offset: Offset) {
+        let before = syncedEndOffset
+        progress.noteJournaled(through: offset)
+        if syncedEndOffset > before { owner.groupCommitAdvanced() }
+    }
+
+    /// The journal's staged entries will never be durable.
+    func noteJournalFailure(_ error: IOError) {
+        if progress.awaitsJournal { fail(error) }
+    }
+
+    /// Starts a sync of the active segment that no append waits for.
+    /// - Returns: false if a sync is in flight already, or none is needed.
+    func syncInBackground() -> Bool {
+        guard let queue, failure?.meansNoRoom ?? true, progress.tickets.isEmpty,
+            progress.segmentEndOffset < writtenEndOffset
+        else { return false }
+        queue.sync(file, addTicket(.journal, endOffset: writtenEndOffset), self)
+        return true
+    }
+
+    // MARK: Rolls, truncations and the end
+
+    /// Syncs the files of a roll, or of a new log, in the background. No append may be pending.
+    /// - Parameter holdsWrites: writes no append before they are durable.
+    func sync(_ files: FileSyncs, for purpose: SyncProgress.Purpose, holdsWrites: Bool = false) {
+        invariant(
+            pending.isEmpty && writeInFlight == nil, "\(pendingByteCount) bytes pending at a \(purpose)")
+        guard let queue else { return }
+        files.submit(to: queue, addTicket(purpose, endOffset: writtenEndOffset, files: files), self)
+        if holdsWrites { creationSyncs = files }
+    }
+
     /// Waits until all queued appends are written. Throws if a write or sync has failed.
     func drainWrites() throws(IOError) {
+        // Not through the queue, because a thread that does not own it may be rolling the log.
+        if let syncs = creationSyncs, !pending.isEmpty {
+            do { try syncs.perform() } catch { fail(error) }
+            creationSyncs = nil
+        }
         while failure == nil, !pending.isEmpty || writeInFlight != nil {
             flush()
             if pending.isEmpty && writeInFlight == nil { break }
@@ -336,41 +396,36 @@ final class GroupCommit: AppendCompletionHandler {
     /// failed.
     func drain() throws(IOError) {
         try drainWrites()
-        while failure == nil, !tickets.isEmpty { queue?.poll(waitNanoseconds: nil) }
+        if progress.awaitsJournal {
+            try journaled?.journal.wait { failure != nil || !progress.awaitsJournal }
+        }
+        while failure == nil, !progress.tickets.isEmpty { queue?.poll(waitNanoseconds: nil) }
         if let failure { throw failure }
     }
 
-    /// Makes further appends go to another segment's file. When this is called, no append may be pending, and
-    /// the only syncs in flight may be those of earlier, rolled segments.
-    ///
-    /// - Parameter rolledFile: the previous segment's file. It is synced in the background, and
-    ///   `syncedEndOffset` waits for that sync.
-    func switchFile(to file: any File, position: Int64, rolledFile: (any File)?) {
+    /// Makes further appends go to a new segment. No append may be pending.
+    func switchSegment(to segment: LogSegment) throws(IOError) {
         invariant(
             pending.isEmpty && writeInFlight == nil, "switching files with \(pendingByteCount) bytes pending")
-        // Sync the old file even if all its batches are synced: the roll has just changed its size.
-        if let rolledFile {
-            queue?.sync(rolledFile, addTicket(endOffset: writtenEndOffset, isActiveSegment: false), self)
-        }
-        wantsSync = false
-        self.file = file
-        pendingPosition = position
+        file = try segment.file()
+        segmentBaseOffset = segment.baseOffset
+        pendingPosition = segment.byteCount
     }
 
-    /// Restarts appending after a truncation. The log now ends at offset `endOffset`, which is byte
-    /// `position` of `file`. Also clears an earlier write failure, because the truncation has removed the
-    /// failed appends.
-    func reset(file: any File, position: Int64, endOffset: Offset, syncedEndOffset: Offset? = nil) {
-        invariant(isIdle, "resetting a log with appends in flight")
-        self.file = file
-        pendingPosition = position
+    /// Restarts appending after a truncation. The log now ends at offset `endOffset`, at the end of
+    /// `segment`. Also clears an earlier write failure, because the truncation has removed the failed appends.
+    /// - Parameter isSynced: the whole log is durable.
+    func reset(to segment: LogSegment, endOffset: Offset, isSynced: Bool = false) throws(IOError) {
+        invariant(isIdle || endOffset == writtenEndOffset, "truncating a log with syncs in flight")
+        try switchSegment(to: segment)
         queuedEndOffset = endOffset
         writtenEndOffset = endOffset
-        self.syncedEndOffset = min(syncedEndOffset ?? self.syncedEndOffset, endOffset)
-        // If a failure dropped a sync request, request it again for the appends that remain in the log.
-        wantsSync = owesSync
+        progress.truncate(to: endOffset)
+        if isSynced { progress.noteSynced(through: endOffset) }
+        journaled?.noteTruncation(segmentEndOffset: progress.segmentEndOffset)
+        // A sync that was requested before a failure is still owed to the appends that remain.
+        wantsSync = wantsSync && failure != nil
         mayDelaySync = false
-        owesSync = false
         failure = nil
         if wantsSync { noteFlush() }
     }
@@ -383,13 +438,14 @@ final class GroupCommit: AppendCompletionHandler {
         inFlight = []
         pending = []
         pendingByteCount = 0
-        tickets.removeAll()
-        activeSyncIsInFlight = false
+        cancelSyncs()
         wantsSync = false
+        journaled?.commit = nil
     }
 
-    /// Advances `syncedEndOffset` to `offset` after the caller has synced the file itself.
-    func noteSynced(through offset: Offset) {
-        syncedEndOffset = max(syncedEndOffset, min(offset, writtenEndOffset))
+    /// The caller has synced the active segment itself, after `drain`.
+    func noteSynced() {
+        progress.noteSynced(through: writtenEndOffset)
+        journaled?.noteSegmentSynced(through: progress.segmentEndOffset)
     }
 }

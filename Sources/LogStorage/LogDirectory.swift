@@ -46,6 +46,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// Bytes allocated for appends since free space was last measured.
     private let allocatedSinceLook = Atomic<Int64>(0)
     private let rejectedAppends = Atomic<Int>(0)
+    private let journalCount = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
 
     /// - Parameters:
@@ -166,8 +167,8 @@ public final class LogDirectory: @unchecked Sendable {
 
     // MARK: Directories of logs
 
-    /// Creates a partition directory. It is not durable until `syncChildren` is called.
-    /// - Returns: a sequence number to pass to `syncChildren`.
+    /// Creates a partition directory. It is not durable until this log directory is synced.
+    /// - Returns: a sequence number to pass to `addSync`.
     func createChild(_ path: String) throws(IOError) -> Int {
         try fileSystem.createDirectory(path)
         return state.withLock { state in
@@ -179,13 +180,19 @@ public final class LogDirectory: @unchecked Sendable {
     /// The number of partition directories that this process has created here.
     var childCount: Int { state.withLock { $0.childCount } }
 
-    /// Syncs the log directory, unless the partition directory for which `createChild` returned `number` is
-    /// already durable. One sync covers all partition directories created so far.
-    func syncChildren(upTo number: Int) throws(IOError) {
+    /// Adds this log directory to `syncs`, unless the partition directory for which `createChild` returned
+    /// `number` is already durable. One sync covers all partition directories created so far.
+    func addSync(ofChild number: Int, to syncs: FileSyncs) throws(IOError) {
         let (made, synced) = state.withLock { ($0.childCount, $0.syncedChildCount) }
         guard synced < number else { return }
-        try fileSystem.syncDirectory(path)
-        state.withLock { $0.syncedChildCount = max($0.syncedChildCount, made) }
+        syncs.add(directory: try fileSystem.openDirectory(path))
+        syncs.onSynced = { [state] in state.withLock { $0.syncedChildCount = max($0.syncedChildCount, made) }
+        }
+    }
+
+    /// A path for a new journal. Each lane has its own, and none is left from before the start.
+    func nextJournalPath() -> String {
+        LogLayout.path(path, LogLayout.journalName(journalCount.add(1, ordering: .relaxed).oldValue))
     }
 
     private func noteDescriptorsWanting(_ error: IOError) -> LogError {

@@ -25,7 +25,7 @@ public final class LogLane {
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
     private var isFlushing = false
-    /// While true, `AppendMethod.direct` writes appends but postpones syncs of active segments, so that
+    /// While true, `AppendMethod.direct` writes appends but postpones syncs and journal writes, so that
     /// further appends can share them. The caller must call `syncHeld` soon.
     public var holdsSyncs = false
     /// Whether `syncHeld` would start a sync now. True if a log has a postponed sync and this lane (thread)
@@ -34,6 +34,11 @@ public final class LogLane {
     /// Whether any log has a postponed sync.
     public private(set) var holdsBack = false
     private var waves: [SyncWave] = []
+    private let journalOptions: JournalOptions
+    /// One for each log directory with logs that may use it.
+    private(set) var journals: [Journal] = []
+    /// Whether postponed writes of journals may start during the current flush.
+    private var releasesJournals = false
     /// True while the logs are used by a thread that does not own `queue`. That thread may add I/O requests
     /// to the queue, but may not submit them or wait for them. It may only append and read, and may only take
     /// over while no request is pending.
@@ -43,8 +48,9 @@ public final class LogLane {
     /// - Parameter seed: seeds the random jitter that spreads segment rolls over time.
     public init(
         queue: any AppendQueue, timeSource: any TimeSource, appendMethod: AppendMethod = .direct,
-        seed: UInt64 = 0
+        journalOptions: JournalOptions = JournalOptions(), seed: UInt64 = 0
     ) {
+        self.journalOptions = journalOptions
         self.queue = queue
         self.timeSource = timeSource
         self.appendMethod = appendMethod
@@ -95,6 +101,7 @@ public final class LogLane {
             dirtyLogs.removeLast(dirtyLogs.count - heldCount)
         }
         noteHeld()
+        flushJournals()
         isFlushing = false
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
     }
@@ -106,15 +113,34 @@ public final class LogLane {
         owesSyncs = dirtyLogs.contains { $0.commit.wave.count == 0 }
     }
 
+    private func flushJournals() {
+        var index = 0
+        while index < journals.count {
+            if journals[index].isReady {
+                if holdsSyncs && !releasesJournals {
+                    holdsBack = true
+                    owesSyncs = true
+                } else {
+                    journals[index].write()
+                }
+            }
+            index += 1
+        }
+    }
+
     /// Whether all appends whose syncs are held back have allowed a delay (`AppendOptions.mayDelaySync`).
-    public var mayDelaySyncs: Bool { dirtyLogs.allSatisfy { $0.commit.mayDelaySync } }
+    public var mayDelaySyncs: Bool {
+        dirtyLogs.allSatisfy { $0.commit.mayDelaySync } && journals.allSatisfy { !$0.isReady || $0.mayDelay }
+    }
 
     /// Starts the syncs that `holdsSyncs` has postponed.
     /// - Parameter waits: if true, skips log directories in which this lane has syncs in flight, so that
     ///   their postponed syncs can start together afterwards.
     public func syncHeld(afterOthers waits: Bool) {
         for wave in waves { wave.isReleased = !waits || wave.count == 0 }
+        releasesJournals = true
         flush()
+        releasesJournals = false
         for wave in waves { wave.isReleased = false }
     }
 
@@ -124,6 +150,19 @@ public final class LogLane {
         let made = SyncWave(directory: directory, timeSource: timeSource)
         waves.append(made)
         return made
+    }
+
+    /// This lane's journal in `directory`. It gets a file only when it is needed.
+    func journal(of directory: LogDirectory) -> Journal {
+        if let known = journals.first(where: { $0.directory === directory }) { return known }
+        let made = Journal(wave(of: directory), queue: queue, options: journalOptions)
+        journals.append(made)
+        return made
+    }
+
+    /// For each log directory, what the journal of this lane (thread) has done.
+    public var journalStatistics: [(path: String, statistics: JournalStatistics)] {
+        journals.map { ($0.directory.path, $0.statistics) }
     }
 
     /// For each log directory, a histogram of how long the syncs of this lane (thread) took.
@@ -137,7 +176,7 @@ public final class LogLane {
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
         let delivered = queue.poll(waitNanoseconds: waitNanoseconds)
-        if !dirtyLogs.isEmpty { flush() }
+        if !dirtyLogs.isEmpty || delivered > 0 && !journals.isEmpty { flush() }
         return delivered
     }
 }

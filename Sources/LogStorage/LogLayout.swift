@@ -4,6 +4,7 @@
 //     .lock                                held while a broker uses the directory
 //     .kafka_cleanshutdown                 written last at a clean stop, removed at start
 //     .dmq_brokerepoch                     the broker epoch of the last registration
+//     dmq-journal-<number>                 appends whose segments may not be synced; removed at a clean stop
 //     meta.properties                      the IDs of the cluster, the node and the directory
 //     recovery-point-offset-checkpoint     recovery points: each log is durable below its own
 //     log-start-offset-checkpoint          log start offsets that lie inside a segment
@@ -87,6 +88,14 @@ public enum LogLayout {
     public static let cleanShutdownMarker = ".kafka_cleanshutdown"
     public static let brokerEpochFile = ".dmq_brokerepoch"
     public static let lockFile = ".lock"
+    private static let journalPrefix = "dmq-journal-"
+
+    static func journalName(_ number: Int) -> String { "\(journalPrefix)\(number)" }
+
+    /// Whether a file in a log directory is a journal.
+    public static func isJournal(_ name: String) -> Bool {
+        name.hasPrefix(journalPrefix) && partitionNumber(name.utf8.dropFirst(journalPrefix.utf8.count)) != nil
+    }
 
     // Files in a partition directory.
     public static let leaderEpochCheckpoint = "leader-epoch-checkpoint"

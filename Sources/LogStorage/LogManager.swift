@@ -55,8 +55,24 @@ public final class LogManager: RecoveryPointKeeper {
         if let firstDirtyOffset = checkpoints(of: log)?[log.partition].firstDirtyOffset {
             log.restoreFirstDirtyOffset(firstDirtyOffset)
         }
+        if !log.damage.isEmpty { try checkpointDamage(of: log) }
         register(log)
         return log
+    }
+
+    /// Raises the recovery point above damage that only the journal has shown to be more than a torn tail.
+    /// The journal is gone, so another crash would cut the log there, with all records appended since.
+    private func checkpointDamage(of log: PartitionLog) throws(LogError) {
+        guard log.checkpointedRecoveryPoint < log.logEndOffset else { return }
+        do throws(LogError) {
+            let point = try log.prepareCheckpoint()
+            note(point, of: log)
+            try checkpoints(of: log)?.write()
+            try log.noteCheckpointed(point)
+        } catch {
+            // A full disk takes no appends either, and the next checkpoint tries again.
+            guard case .noSpace = error else { throw error }
+        }
     }
 
     /// Creates a partition's log in the online log directory that holds the fewest logs of this lane
@@ -75,12 +91,13 @@ public final class LogManager: RecoveryPointKeeper {
         }
         let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
         let found = FoundLog(partition: partition, path: path, opened: opened)
+        try awaitRevocation(of: partition, in: opened.directory)
         do {
             let metadata = try present.map { _ in try store.takeUp(found, for: topicID) } ?? nil
             // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
             if metadata == nil { try opened.checkpoints.removeDurably(partition) }
             var recovered = try store.recoverLog(found, settings, lane.scanContext)
-            if metadata == nil, let topicID { try recovered.write(topicID) }
+            try recovered.identify(metadata, orWrite: topicID)
             return try adopt(recovered)
         } catch {
             throw opened.directory.writeFailed(error)
@@ -101,6 +118,7 @@ public final class LogManager: RecoveryPointKeeper {
     func register(_ log: PartitionLog) {
         unregister(log.partition)
         log.recoveryPointKeeper = self
+        log.joinJournal()
         logs[log.partition] = log
         logCounts[log.directory.path, default: 0] += 1
     }
@@ -126,6 +144,7 @@ public final class LogManager: RecoveryPointKeeper {
         if log.directory.failure == nil { try putAway(log, id: id) }
         unregister(partition)
         log.abandon()
+        log.discardJournalEntries()
         checkpoints(of: log)?.remove(partition)
         logger.log(.info, "log deleted", [LogField("partition", partition)])
     }
@@ -279,6 +298,7 @@ public final class LogManager: RecoveryPointKeeper {
                     [LogField("partition", log.partition), LogField("reason", error)])
             }
         }
+        closeJournals()
         logs.removeAll()
         logCounts.removeAll()
     }

@@ -15,6 +15,8 @@ public struct LogOpening: Sendable {
     public let cleanerOffset: Offset?
     /// Whether the broker shut down cleanly, after writing the checkpoints.
     public let wasShutDownCleanly: Bool
+    /// The offset below which the journal has shown all records to be durable. Missing ones are damage.
+    var journaledEndOffset = Offset.zero
 
     public init(
         partition: TopicPartition, path: String, configuration: LogConfiguration = LogConfiguration(),

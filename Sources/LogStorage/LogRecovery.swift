@@ -223,8 +223,6 @@ struct LogRecovery {
         switch action {
         case .trust:
             return try next != nil || trustLast(segment, recoveryPoint)
-        case .trim:
-            return try trim(segment, next: next, recoveryPoint)
         case .scanFromRecoveryPoint:
             guard let start = try segment.keepIndexes(below: recoveryPoint, opening.configuration) else {
                 return try scan(segment, from: nil, next: next, recoveryPoint)
@@ -245,25 +243,6 @@ struct LogRecovery {
                 .warn, "last segment changed since shutdown, recovering it",
                 [LogField("path", segment.filePath), LogField("reason", "\(error)")])
             return try scan(segment, from: nil, next: nil, recoveryPoint)
-        }
-    }
-
-    /// Cuts the preallocated space off a segment that ends at the recovery point. The segment's batches were
-    /// synced. The roll had already cut that space off, but a crash may have brought it back.
-    private mutating func trim(_ segment: LogSegment, next: Offset?, _ recoveryPoint: Offset) throws -> Bool {
-        do {
-            let end = try segment.endPosition(before: next ?? recoveryPoint, buffer: context.buffer)
-            let file = try segment.reopenForWriting()
-            if try file.byteCount() > end { try file.truncate(to: end) }
-            log.syncs.add(file)
-            segment.byteCount = end
-            segment.isSealed = true
-            return true
-        } catch let error as LogError {
-            logger.log(
-                .warn, "segment does not match the recovery point, recovering it",
-                [LogField("path", segment.filePath), LogField("reason", error)])
-            return try scan(segment, from: nil, next: next, recoveryPoint)
         }
     }
 
@@ -292,7 +271,8 @@ struct LogRecovery {
             file: file, from: start?.position ?? 0, segmentBaseOffset: segment.baseOffset,
             order: OffsetOrder(from: nextOffset, to: next), buffer: buffer)
         let indexInterval = opening.configuration.indexIntervalByteCount
-        var hasGaps = false
+        // Kafka's compaction may have left a gap before the part that is scanned, and at the segment's end.
+        var hasGaps = start != nil && next == recoveryPoint
         while true {
             switch try scanner.next() {
             case .batch(let header, _):
@@ -331,7 +311,8 @@ struct LogRecovery {
             let mayBeCompacted = isBelow || isBrought || next <= opening.cleanerOffset ?? .zero
             reach = hasGaps && mayBeCompacted ? .compacted : .short
         }
-        return TailRecovery.Facts(end: end, reach: reach, isBelowRecoveryPoint: isBelow)
+        let isJournaled = log.logEndOffset < min(next ?? .zero + Int64.max, opening.journaledEndOffset)
+        return TailRecovery.Facts(end: end, reach: reach, isBelowRecoveryPoint: isBelow || isJournaled)
     }
 
     private mutating func noteEpoch(_ header: RecordBatchHeader) {
@@ -418,7 +399,7 @@ struct LogRecovery {
     private mutating func finishActiveSegment(_ recoveryPoint: Offset) throws {
         let last = log.segments.active
         if last.damage != nil {
-            log.logEndOffset = max(log.logEndOffset, recoveryPoint)
+            log.logEndOffset = max(log.logEndOffset, recoveryPoint, opening.journaledEndOffset)
             try last.sealDamaged()
             try addSegment(at: log.logEndOffset)
         } else if last.isSealed {

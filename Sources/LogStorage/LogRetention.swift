@@ -139,6 +139,8 @@ extension PartitionLog {
         readPositions.removeAll()
         // Cancel a running compaction, because it reads the segments that are about to be deleted.
         cancelCleaning()
+        // A crash must not keep the deletion and lose the name of the segment that follows.
+        if commit.hasUnsyncedFiles { try names.sync() }
         for _ in 0..<count {
             try setAside(segments[0])
             // Sync after each segment: a crash that kept an earlier one and lost a later one would leave a

@@ -188,25 +188,15 @@ extension LogSegment {
     /// The offset after the last batch of a cleanly closed segment. Scans the headers from the last index
     /// entry.
     func endOffsetByIndex(buffer: IOBuffer) throws(LogError) -> Offset {
-        try end(before: nil, buffer: buffer).offset
-    }
-
-    /// The position at which the batches below `endOffset` end. Scans the headers from the last index entry.
-    func endPosition(before endOffset: Offset, buffer: IOBuffer) throws(LogError) -> Int64 {
-        try end(before: endOffset, buffer: buffer).position
-    }
-
-    private func end(before endOffset: Offset?, buffer: IOBuffer) throws(LogError) -> OffsetPosition {
         let from = try offsetIndex().lastEntry?.position ?? 0
         var scanner = try scanner(from: from, to: byteCount, buffer: buffer)
-        var order = OffsetOrder(from: baseOffset, to: endOffset)
+        var order = OffsetOrder(from: baseOffset, to: nil)
         while let header = try scanner.next() {
             if let fault = order.checkBatch(header, at: scanner.position - Int64(header.byteCount)) {
                 throw fault.error(path: filePath)
             }
-            if let endOffset, header.nextOffset >= endOffset { break }
         }
-        return OffsetPosition(offset: order.expectedOffset, position: scanner.position)
+        return order.expectedOffset
     }
 
     /// Marks the segment as unreadable from `position` on. The file is left unchanged.

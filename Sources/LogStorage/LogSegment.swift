@@ -344,17 +344,18 @@ final class LogSegment {
 
     /// Ends appends to the segment: releases preallocated space, and completes, trims and syncs the indexes.
     /// The caller must sync the log file.
-    func seal() throws(IOError) {
+    /// - Parameter syncs: if given, takes the index files, and the caller must sync them and the directory.
+    func seal(deferring syncs: FileSyncs? = nil) throws(IOError) {
         guard !isSealed else { return }
         try trim()
-        try sealIndexes()
+        try sealIndexes(deferring: syncs)
         isSealed = true
     }
 
     /// Adds the last time index entry, trims the indexes and makes them durable. If this fails because no
     /// file descriptor is available, nothing has changed and appends can continue.
-    func sealIndexes() throws(IOError) {
-        try transactionIndex.sync()
+    func sealIndexes(deferring syncs: FileSyncs? = nil) throws(IOError) {
+        if syncs == nil { try transactionIndex.sync() }
         try openedOffsetIndex?.holdFile()
         do {
             try openedTimeIndex?.holdFile()
@@ -365,9 +366,9 @@ final class LogSegment {
         if let largest = knownLargestTimestamp, openedTimeIndex?.isSealed == false {
             try openedTimeIndex?.appendLast(largest)
         }
-        try openedOffsetIndex?.seal()
-        try openedTimeIndex?.seal()
-        try transactionIndex.seal()
+        try openedOffsetIndex?.seal(deferring: syncs)
+        try openedTimeIndex?.seal(deferring: syncs)
+        try transactionIndex.seal(deferring: syncs)
         dropUnreadableIndexes()
     }
 

@@ -188,39 +188,13 @@ extension LogStore {
         _ found: FoundLog, _ settings: LogConfiguration, _ context: ScanContext
     ) throws(LogError) -> RecoveredPartition {
         let known = found.opened.checkpoints[found.partition]
-        let opening = LogOpening(
+        var opening = LogOpening(
             partition: found.partition, path: found.path, configuration: settings,
             recoveryPoint: known.recoveryPoint, logStartOffset: known.logStartOffset,
             cleanerOffset: known.firstDirtyOffset, wasShutDownCleanly: found.opened.wasShutDownCleanly)
+        opening.journaledEndOffset = found.opened.takeJournaledEndOffset(of: found.partition) ?? .zero
         return try PartitionLog.recoverUnsynced(opening, in: found.opened.directory, context)
     }
-}
-
-/// A list of work items that several threads process, and the results that they produce.
-private final class SharedWork<Item: Sendable, Outcome: Sendable>: Sendable {
-    private struct State: Sendable {
-        var next = 0
-        var results: [Outcome] = []
-    }
-
-    private let items: [Item]
-    private let state = Locked(State())
-
-    init(_ items: [Item]) { self.items = items }
-
-    var count: Int { items.count }
-    var results: [Outcome] { state.withLock { $0.results } }
-
-    /// Returns the next unprocessed item; nil when none is left.
-    func claimNext() -> Item? {
-        let index = state.withLock { state in
-            defer { state.next += 1 }
-            return state.next
-        }
-        return index < items.count ? items[index] : nil
-    }
-
-    func finish(_ outcome: Outcome) { state.withLock { $0.results.append(outcome) } }
 }
 
 /// Logs the number of recovered logs at intervals.

@@ -82,11 +82,14 @@ public final class OpenedDirectory: Sendable {
     let lastBrokerEpoch: Int64?
     private let lock: Locked<(any DirectoryLock)?>
     private let isUnclean = Locked(false)
+    private let journaledEnds: Locked<JournalReplay.DurableEnds>
 
     init(
         directory: LogDirectory, checkpoints: DirectoryCheckpoints, properties: MetaProperties,
-        cleanShutdown: CleanShutdownMarker?, lastBrokerEpoch: Int64?, lock: any DirectoryLock
+        cleanShutdown: CleanShutdownMarker?, lastBrokerEpoch: Int64?,
+        journaledEnds: JournalReplay.DurableEnds, lock: any DirectoryLock
     ) {
+        self.journaledEnds = Locked(journaledEnds)
         self.directory = directory
         self.checkpoints = checkpoints
         self.properties = properties
@@ -99,6 +102,11 @@ public final class OpenedDirectory: Sendable {
 
     /// Records that a log was not opened or closed cleanly, so that the next startup recovers all logs here.
     func noteUnclean() { isUnclean.withLock { $0 = true } }
+
+    /// How far the journal has shown a log to be durable. Given out once: a later log of that name is another.
+    func takeJournaledEndOffset(of partition: TopicPartition) -> Offset? {
+        journaledEnds.withLock { $0.removeValue(forKey: partition) }
+    }
 
     /// Releases the directory's lock file, so that another process can open the directory.
     func unlock() { lock.withLock { $0 = nil } }
@@ -123,13 +131,16 @@ public final class LogStore: Sendable {
         set { interrupted.withLock { $0 = newValue } }
     }
 
-    /// Creates missing log directories, locks them, checks their node and cluster IDs and reads their
-    /// checkpoints. A directory with a disk error is logged and skipped, as long as another one works.
+    /// Creates missing log directories, locks them, checks their node and cluster IDs, reads their
+    /// checkpoints, and replays their journals. A directory with a disk error is logged and skipped, as long as
+    /// another one works.
     ///
-    /// - Parameter newID: generates the ID for a new directory or cluster.
+    /// - Parameters:
+    ///   - run: runs the jobs of a replay, side by side if it can, and returns when all have ended.
+    ///   - newID: generates the ID for a new directory or cluster.
     public init(
         _ configuration: LogStoreConfiguration, fileSystem: any FileSystem, timeSource: any TimeSource,
-        logger: Logger,
+        logger: Logger, run: (([@Sendable () -> Void]) -> Void)? = nil,
         newID: () -> UniqueID
     ) throws(LogStoreError) {
         self.configuration = configuration
@@ -144,7 +155,8 @@ public final class LogStore: Sendable {
                 throw .duplicateDirectory(path)
             }
             let opener = DirectoryOpener(
-                path: path, configuration: configuration, fileSystem: fileSystem, logger: logger)
+                path: path, configuration: configuration, fileSystem: fileSystem, logger: logger,
+                run: run ?? { jobs in for job in jobs { job() } })
             do throws(DirectoryOpener.Failure) {
                 let next = try opener.open(clusterID: &clusterID, newID: newID)
                 if let twin = opened.first(where: { $0.properties.directoryID == next.properties.directoryID }
@@ -262,6 +274,7 @@ private struct DirectoryOpener {
     let configuration: LogStoreConfiguration
     let fileSystem: any FileSystem
     let logger: Logger
+    let run: ([@Sendable () -> Void]) -> Void
 
     func open(clusterID: inout String?, newID: () -> UniqueID) throws(Failure) -> OpenedDirectory {
         try checkContents()
@@ -270,19 +283,22 @@ private struct DirectoryOpener {
         do {
             let marker = LogLayout.path(path, LogLayout.cleanShutdownMarker)
             let cleanShutdown = try readMarker(marker)
-            // Remove the marker before any append, so that a later crash is not taken for a clean shutdown.
-            try CleanShutdownMarker.remove(marker, fileSystem)
             let directory = LogDirectory(
                 path: path, fileSystem: fileSystem, logger: logger,
                 reserveByteCount: configuration.reserveByteCount,
                 recycleByteCount: configuration.recycleByteCount)
             directory.recycledFiles.removeLeftovers()
+            let journaledEnds = try JournalReplay(directory: directory)
+                .run(wasShutDownCleanly: cleanShutdown != nil, run)
+            // Remove the marker before any append, so that a later crash is not taken for a clean shutdown.
+            try CleanShutdownMarker.remove(marker, fileSystem)
             directory.watch()
             return OpenedDirectory(
                 directory: directory, checkpoints: try DirectoryCheckpoints(directory: directory),
                 properties: properties, cleanShutdown: cleanShutdown,
                 lastBrokerEpoch: try BrokerEpochFile.read(
-                    LogLayout.path(path, LogLayout.brokerEpochFile), fileSystem), lock: lock)
+                    LogLayout.path(path, LogLayout.brokerEpochFile), fileSystem),
+                journaledEnds: journaledEnds, lock: lock)
         } catch {
             throw .disk("\(error)")
         }

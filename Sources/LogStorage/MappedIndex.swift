@@ -269,7 +269,7 @@ struct MappedIndex {
 
     /// Trims the file to its entries, syncs it and maps it read-only. Nothing changes if no descriptor is
     /// available. If no mapping is available, `isReadable` becomes false.
-    mutating func seal() throws(IOError) {
+    mutating func seal(deferring syncs: FileSyncs?) throws(IOError) {
         if let failure { throw failure }
         guard !isSealed else { return }
         let file = try fileToChange()
@@ -279,7 +279,7 @@ struct MappedIndex {
             region = nil
             mappedEntryCount = 0
             try file.truncate(to: Int64(byteCount))
-            try file.sync(.data)
+            if let syncs { syncs.add(file) } else { try file.sync(.data) }
             isSealed = true
             do throws(IOError) {
                 try mapEntries(of: file, Int64(byteCount), .read)

@@ -225,9 +225,12 @@ public final class OffsetIndex {
     func noteSynced(_ synced: MappedIndex.Unsynced) { core.noteSynced(synced) }
 
     /// Trims the file to its entries and syncs it. The index is then read-only, and `openSealed` can open it.
-    public func seal() throws(IOError) {
+    public func seal() throws(IOError) { try seal(deferring: nil) }
+
+    /// - Parameter syncs: if given, takes the file instead of its sync.
+    func seal(deferring syncs: FileSyncs?) throws(IOError) {
         newest = nil
-        try core.seal()
+        try core.seal(deferring: syncs)
     }
 
     /// Validates the file as it was opened. Returns a description of the defect, or nil if none is found.

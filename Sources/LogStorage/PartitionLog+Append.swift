@@ -69,7 +69,7 @@ extension PartitionLog {
         options: AppendOptions = AppendOptions(), durably: Bool
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
-        try checkChangeable()
+        try checkChangeable(isAppend: true)
         let now = lane.now
         var summary = try checkFromClient(batches, origin: origin, now: now)
         var batches = batches
@@ -130,7 +130,7 @@ extension PartitionLog {
         durably: Bool
     ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
-        try checkChangeable()
+        try checkChangeable(isAppend: true)
         let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
         try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount {
@@ -434,53 +434,6 @@ extension PartitionLog {
             try? checkChangeable()
         }
         return reason
-    }
-
-    /// Ends the active segment and begins the next at the log's end.
-    public func roll() throws(LogError) {
-        try checkChangeable()
-        try roll(now: lane.now)
-    }
-
-    func roll(now: Timestamp) throws(LogError) {
-        do {
-            try commit.drainWrites()
-            // A write has just failed, and the log is not yet truncated to remove the lost appends.
-            if cutTarget != nil { throw LogError.noSpace(path: directory.path) }
-            let old = segments.active
-            guard old.byteCount > 0 else { return }
-            isUntouched = false
-            let oldFile = try old.file()
-            try old.seal()
-            try writeProducerSnapshot(at: logEndOffset, sync: false)
-            let new = try createSegment(now: now)
-            segments.append(new)
-            commit.switchFile(to: try new.file(), position: 0, rolledFile: oldFile)
-        } catch {
-            throw directory.writeFailed(error)
-        }
-    }
-
-    /// Creates an empty segment at the log end offset, and syncs the directory.
-    private func createSegment(now: Timestamp) throws(IOError) -> LogSegment {
-        let names = try place.openDirectory()
-        do throws(IOError) {
-            let segment = try LogSegment.create(
-                baseOffset: logEndOffset, place: place, configuration: configuration, now: now,
-                jitter: lane.nextJitter(below: configuration.segmentJitterMilliseconds))
-            // Sync the directory: otherwise a crash could lose the new file, and synced appends with it.
-            try names.sync()
-            return segment
-        } catch {
-            guard error.errno.meansNoSpace || error.meansNoHandle else { throw error }
-            // Remove the half-created files. After a truncation their base offset could lie inside another
-            // segment, and recovery would take them for a segment of the log.
-            for kind in LogFileKind.allCases where kind != .producerSnapshot {
-                try SegmentSwap.removeIfPresent(place.filePath(kind, logEndOffset), place.fileSystem)
-            }
-            try names.sync()
-            throw error
-        }
     }
 
     func writeLeaderEpochs() throws(LogError) {

@@ -136,6 +136,7 @@ extension PartitionLog {
         }
         try checkChangeable()
         let recoveryPoint = point ?? commit.recoveryPoint
+        if point == nil { try awaitRetirement(through: journalSequence) }
         // Write new epochs before the recovery point passes them, because recovery does not scan below it.
         if leaderEpochs.unwrittenFrom ?? recoveryPoint < recoveryPoint { try writeLeaderEpochs() }
         do {
@@ -172,6 +173,7 @@ extension PartitionLog {
             let names = try place.openDirectory()
             try active.trim()
             try active.file().sync(.full)
+            commit.noteSynced()
             try active.sealIndexes()
             try writeProducerSnapshot(at: logEndOffset, sync: true)
             try names.sync()

@@ -32,6 +32,7 @@ extension PartitionLog {
             leaderEpochs.truncateFromEnd(logEndOffset)
             return logEndOffset
         }
+        try leaveJournal()
         let endOffset = try cut(at: offset).endOffset
         // If the remaining batches end below the log start offset, no readable record is left.
         let leavesNothing = endOffset < logStartOffset
@@ -97,7 +98,7 @@ extension PartitionLog {
             let file = try segment.file()
             try file.sync(.data)
             try rescanTail(of: segment)
-            try finishCut(at: cut.endOffset, file: file, position: segment.byteCount)
+            try finishCut(at: cut.endOffset, in: segment)
             cutTarget = nil
         } catch {
             throw directory.writeFailed(error)
@@ -118,8 +119,8 @@ extension PartitionLog {
 
     /// Adjusts offsets, leader epochs and producer state to the truncated log. Steps that need disk space
     /// come last, so that the in-memory state is correct even if the disk is full.
-    private func finishCut(at endOffset: Offset, file: any File, position: Int64) throws {
-        commit.reset(file: file, position: position, endOffset: endOffset)
+    private func finishCut(at endOffset: Offset, in segment: LogSegment) throws {
+        try commit.reset(to: segment, endOffset: endOffset)
         highWatermark = min(highWatermark, endOffset)
         checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, endOffset)
         cleaning.noteTruncation(to: endOffset)
@@ -137,6 +138,7 @@ extension PartitionLog {
         try checkChangeable()
         do {
             try commit.drain()
+            try leaveJournal()
             // Reset the checkpointed recovery point first. A crash may leave no segment; the log then
             // restarts at its checkpointed start offset, which may be below the old recovery point.
             try recoveryPointKeeper?.lowerRecoveryPoint(of: self, to: .zero)
@@ -176,7 +178,7 @@ extension PartitionLog {
         highWatermark = offset
         checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, offset)
         cleaning.noteTruncation(to: .zero)
-        commit.reset(file: file, position: 0, endOffset: offset, syncedEndOffset: offset)
+        try commit.reset(to: segment, endOffset: offset, isSynced: true)
         producers.removeAll(endOffset: offset)
         // Lower the checkpointed log start: if it stayed above the log end, recovery would drop new appends.
         if offset < max(checkpointedLogStartOffset, notedLogStartOffset) { try writeLogStart(offset) }

@@ -43,6 +43,8 @@ public protocol RecoveryPointKeeper: AnyObject {
 /// (`LogSlice`) keeps its file open, whatever happens to the log afterwards.
 public final class PartitionLog {
     public let partition: TopicPartition
+    /// The ID in `partition.metadata`; nil if the log has none, or was opened without a `LogStore`.
+    var topicID: TopicID?
     public internal(set) var configuration: LogConfiguration
     public let directory: LogDirectory
     public weak var observer: (any PartitionLogObserver)?
@@ -117,6 +119,7 @@ public final class PartitionLog {
         contents: RecoveredLog
     ) throws(LogError) {
         self.partition = partition
+        topicID = contents.topicID
         self.configuration = configuration
         self.lane = lane
         self.place = place
@@ -138,8 +141,8 @@ public final class PartitionLog {
         notedLogStartOffset = contents.checkpointedLogStartOffset
         let owner = CommitOwner()
         do {
-            commit = GroupCommit(
-                file: try contents.segments.active.file(), position: contents.segments.active.byteCount,
+            commit = try GroupCommit(
+                segment: contents.segments.active,
                 endOffset: contents.logEndOffset, syncedEndOffset: contents.recoveryPoint, queue: lane.queue,
                 appendMethod: lane.appendMethod, wave: lane.wave(of: directory), owner: owner)
         } catch {
@@ -191,10 +194,11 @@ public final class PartitionLog {
 
     /// Call before any change to the log. Throws if the log is closed or offline, makes a new log durable,
     /// and finishes a truncation that a full disk has interrupted.
-    func checkChangeable() throws(LogError) {
+    /// - Parameter isAppend: a new log is synced in the background, and the append waits for that.
+    func checkChangeable(isAppend: Bool = false) throws(LogError) {
         try checkOpen()
         isUntouched = false
-        if pendingCreation != nil { try settle() }
+        if pendingCreation != nil { try settle(inBackground: isAppend) }
         if cutTarget != nil || startTarget != nil { try finishInterrupted() }
     }
 

@@ -6,11 +6,12 @@ internal import SystemIO
 ///
 /// One request may create thousands of partitions, and syncing them all would be slow. So a log's files are
 /// only synced before its first change, by `PartitionLog.settle`. A crash before that may lose any of the
-/// files; startup then recreates the log from the cluster metadata.
+/// files; startup then recreates the log from the cluster metadata. No record is written before the topic ID
+/// is durable, because a crash could otherwise give it to a later topic of the same name.
 struct PendingLogCreation {
     /// The topic ID in the unsynced `partition.metadata`; nil if that file was not written.
     var topicID: TopicID?
-    /// The number that `LogDirectory.createChild` gave the log's directory. `LogDirectory.syncChildren` needs
+    /// The number that `LogDirectory.createChild` gave the log's directory. `LogDirectory.addSync` needs
     /// it to make that directory durable.
     let number: Int
 
@@ -30,17 +31,22 @@ struct PendingLogCreation {
 
 extension PartitionLog {
     /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
-    func settle() throws(LogError) {
+    func settle(inBackground: Bool) throws(LogError) {
         guard let pendingCreation else { return }
-        do {
+        do throws(IOError) {
+            let syncs = FileSyncs()
             if let topicID = pendingCreation.topicID {
-                // This write syncs the directory, which also makes the other files' names durable.
-                try PartitionMetadata(topicID: topicID).write(
-                    to: LogLayout.path(place.path, LogLayout.partitionMetadata), place.fileSystem)
-            } else {
-                try place.openDirectory().sync()
+                // Written again, because a full disk or a failed sync may have lost the first write.
+                let path = LogLayout.path(place.path, LogLayout.partitionMetadata)
+                syncs.add(try PartitionMetadata(topicID: topicID).overwrite(path, place.fileSystem))
             }
-            try directory.syncChildren(upTo: pendingCreation.number)
+            syncs.add(directory: try place.openDirectory())
+            try directory.addSync(ofChild: pendingCreation.number, to: syncs)
+            if inBackground && commit.wave.heldFileCount < SyncWave.heldFileLimit {
+                commit.sync(syncs, for: .creation, holdsWrites: pendingCreation.topicID != nil)
+            } else {
+                try syncs.perform()
+            }
         } catch {
             throw directory.writeFailed(error)
         }

@@ -4,6 +4,7 @@ internal import SystemIO
 
 /// The result of recovery, from which a `PartitionLog` is created.
 struct RecoveredLog {
+    var topicID: TopicID?
     var segments = SegmentList()
     var producers = ProducerStates()
     var leaderEpochs = LeaderEpochCache()
@@ -44,9 +45,15 @@ public struct RecoveredPartition: @unchecked Sendable {
         do { try contents.syncs.perform() } catch { throw directory.writeFailed(error) }
     }
 
+    /// Notes the topic ID that `partition.metadata` has, or writes `topicID` there if it has none.
+    mutating func identify(_ metadata: PartitionMetadata?, orWrite topicID: TopicID?) throws {
+        contents.topicID = metadata?.topicID ?? topicID
+        if metadata == nil, let topicID { try write(topicID) }
+    }
+
     /// Writes the topic ID to `partition.metadata` and syncs it. For a log that has never held a record, the
     /// sync is postponed until the first append.
-    mutating func write(_ topicID: TopicID) throws {
+    private mutating func write(_ topicID: TopicID) throws {
         guard contents.pendingCreation == nil else {
             contents.pendingCreation?.topicID = topicID
             return try place.note(topicID)

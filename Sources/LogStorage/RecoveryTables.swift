@@ -75,8 +75,6 @@ extension LogFileKind {
 enum SegmentAction: Equatable, Sendable {
     /// Use the segment without scanning it.
     case trust
-    /// Find the end of the last batch, truncate the file there and sync its size.
-    case trim
     /// Keep the index entries below the recovery point, and scan the batches from there on.
     case scanFromRecoveryPoint
     /// Scan the whole segment and rebuild its indexes.
@@ -88,8 +86,8 @@ enum SegmentRecovery {
     enum Extent: CaseIterable, Hashable, Sendable {
         /// The segment ends below the recovery point.
         case below
-        /// The segment ends exactly at the recovery point. Its batches are synced, but its final size may not
-        /// be.
+        /// The segment ends exactly at the recovery point. Its batches are synced, but its final size and
+        /// index entries may not be.
         case ending
         /// The segment begins below the recovery point and may end above it.
         case across
@@ -128,9 +126,9 @@ enum SegmentRecovery {
             applies: { $0.indexes == .sane && !$0.wasShutDownCleanly && $0.extent == .below },
             action: .trust),
         Row(
-            name: "crash, ends at the recovery point: synced, but what was allocated ahead may be back",
+            name: "crash, ends at the recovery point: synced, but perhaps not what the roll has changed",
             applies: { $0.indexes == .sane && !$0.wasShutDownCleanly && $0.extent == .ending },
-            action: .trim),
+            action: .scanFromRecoveryPoint),
         Row(
             name: "crash, recovery point inside: the part behind it is suspect",
             applies: { $0.indexes == .sane && !$0.wasShutDownCleanly && $0.extent == .across },
@@ -184,7 +182,8 @@ enum TailRecovery {
     struct Facts: Hashable, Sendable {
         let end: End
         let reach: Reach
-        /// Whether the scan stopped below the recovery point, so that batches that were synced are missing.
+        /// Whether the scan stopped below the recovery point, or below the end of the log's entries in the
+        /// journal, so that batches that were synced are missing.
         let isBelowRecoveryPoint: Bool
     }
 

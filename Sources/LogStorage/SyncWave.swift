@@ -8,12 +8,17 @@ internal import Base
 final class SyncWave {
     let directory: LogDirectory
     private let timeSource: any TimeSource
-    /// A histogram of how long syncs took, including the final sync of each rolled segment.
+    /// A histogram of how long syncs took, including those of rolls and the writes of the journal.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
     /// The number of active-segment syncs in flight.
     var count = 0
     /// Whether postponed syncs may start during the current flush.
     var isReleased = false
+    /// The files and directories that stay open until the syncs of rolls and new logs have completed.
+    var heldFileCount = 0
+
+    /// Beyond this many, the lane does such syncs itself: a burst must not use up the file descriptors.
+    static let heldFileLimit = 4096
 
     init(directory: LogDirectory, timeSource: any TimeSource) {
         self.directory = directory

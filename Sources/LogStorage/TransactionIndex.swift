@@ -363,9 +363,16 @@ public final class TransactionIndex {
     func noteSynced(_ synced: Unsynced) { syncedChangeCount = max(syncedChangeCount, synced.changeCount) }
 
     /// Syncs and closes the file; the index is then read-only. An index without entries gets no file.
-    public func seal() throws(IOError) {
+    public func seal() throws(IOError) { try seal(deferring: nil) }
+
+    /// - Parameter syncs: if given, takes the file instead of its sync, and must include the directory.
+    func seal(deferring syncs: FileSyncs?) throws(IOError) {
         guard !isSealed else { return }
-        try sync()
+        if let syncs {
+            if let unsynced { syncs.add(unsynced.file) }
+        } else {
+            try sync()
+        }
         isSealed = true
         if case .appending = state { state = .unopened }
     }

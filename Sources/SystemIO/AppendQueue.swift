@@ -42,13 +42,19 @@ public protocol AppendQueue: AnyObject {
     var hasDeliverableEvents: Bool { get }
 
     /// Queues a write of the slices one after the other at `position`; short writes are continued. Event
-    /// `written`, then, with `thenSync`, event `synced` (fdatasync).
+    /// `written`, then, with `thenSync`, event `synced`. A file of `OpenMode.createSynced` needs `thenSync`;
+    /// the caller's thread never waits for its writes.
     func write(
         _ slices: [BufferSlice], to file: any File, at position: Int64, thenSync: Bool,
         _ token: CompletionToken, _ handler: any AppendCompletionHandler)
 
     /// Queues an fdatasync that covers everything written to the file before this call. Event `synced`.
     func sync(_ file: any File, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
+
+    /// Queues a sync of the names that were created, renamed or removed in a directory before this call.
+    /// Event `synced`.
+    func sync(
+        directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
 
     /// Hands everything queued to the kernel; does not wait.
     func submit()

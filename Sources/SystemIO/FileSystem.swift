@@ -12,6 +12,9 @@ public enum OpenMode: Sendable {
     case createOrOpen
     /// Must not exist.
     case createNew
+    /// Must not exist. Each write is durable when it completes, and bypasses the page cache where the file
+    /// system can (O_DSYNC, O_DIRECT). Its position, length and memory must be multiples of 4 KiB.
+    case createSynced
 }
 
 /// What a sync makes durable.

@@ -13,7 +13,7 @@ public final class IOBuffer: @unchecked Sendable {
 
     /// Smaller buffers do not begin at a page. Aligning leaves a gap before each of them, which malloc cannot
     /// use for the next one: reading a small file of each partition left 8 KiB of such gaps for each.
-    private static let alignedByteCount = 64 << 10
+    public static let alignedByteCount = 64 << 10
 
     /// - Parameter byteCount: size in bytes; at least 1. The bytes are zero.
     public init(byteCount: Int) {

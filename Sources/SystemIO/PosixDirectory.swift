@@ -1,22 +1,16 @@
-internal import Base
-internal import Glibc
-
 /// A directory of the kernel's, for its syncs.
 final class PosixDirectory: OpenDirectory {
-    let path: String
-    private let owned: OwnedDescriptor
+    /// The directory's descriptor, in the form that append queues take.
+    let file: PosixFile
 
     init(path: String, _ descriptor: consuming OwnedDescriptor) {
-        self.path = path
-        owned = descriptor
+        file = PosixFile(path: path, descriptor: descriptor, isWritable: false, syncMethod: .directory)
     }
 
+    var path: String { file.path }
+
     func sync() throws(IOError) {
-        do {
-            _ = try SystemCall.run(.syncDirectory, path) { fsync(owned.rawValue) }
-        } catch  where error.errno == .invalidArgument {
-            // Some file systems, such as shared folders of virtual machines, have no sync of directories:
-            // names are as durable there as they can be.
-        }
+        guard let errno = file.syncMethod.sync(file.descriptor) else { return }
+        if let failure = file.syncMethod.failure(errno, path: path) { throw failure }
     }
 }

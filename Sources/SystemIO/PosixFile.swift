@@ -14,8 +14,12 @@ public final class PosixFile: File {
     /// Whether the descriptor may be written. The kernel answers EBADF to a write on a read-only descriptor,
     /// which the gate takes for a bug; so the question is answered here, before it.
     let isWritable: Bool
+    let syncMethod: SyncMethod
 
-    init(path: String, descriptor: consuming OwnedDescriptor, isWritable: Bool) {
+    init(
+        path: String, descriptor: consuming OwnedDescriptor, isWritable: Bool, syncMethod: SyncMethod = .data
+    ) {
+        self.syncMethod = syncMethod
         self.path = path
         owned = descriptor
         self.isWritable = isWritable

@@ -182,11 +182,11 @@ public final class SubmissionRing {
         return true
     }
 
-    /// Prepares an fdatasync.
-    public func prepareDataSync(_ descriptor: Int32, userData: UInt64) -> Bool {
+    /// Prepares an fdatasync, or an fsync.
+    public func prepareSync(_ descriptor: Int32, isDataOnly: Bool = true, userData: UInt64) -> Bool {
         guard let entry = nextEntry(userData) else { return false }
         let dataOnly: UInt32 = 1
-        io_uring_prep_fsync(entry, descriptor, dataOnly)
+        io_uring_prep_fsync(entry, descriptor, isDataOnly ? dataOnly : 0)
         Self.finish(entry, userData, linked: false)
         return true
     }

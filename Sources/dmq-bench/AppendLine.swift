@@ -120,6 +120,11 @@ final class CountingQueue: AppendQueue {
         queue.sync(file, token, handler)
     }
 
+    func sync(directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler)
+    {
+        queue.sync(directory: directory, token, handler)
+    }
+
     func submit() { queue.submit() }
 
     @discardableResult

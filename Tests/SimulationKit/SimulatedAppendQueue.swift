@@ -77,6 +77,16 @@ public final class SimulatedAppendQueue: AppendQueue {
         queued.append(request)
     }
 
+    public func sync(
+        directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler
+    ) {
+        guard let directory = directory as? SimulatedOpenDirectory else {
+            invariantFailed("\(directory.path) is not a simulated directory")
+        }
+        nextNumber += 1
+        queued.append(Request(nextNumber, .directory(directory), token, handler))
+    }
+
     private func makeRequest(
         _ file: any File, _ token: CompletionToken, _ handler: any AppendCompletionHandler
     ) -> Request {
@@ -84,7 +94,7 @@ public final class SimulatedAppendQueue: AppendQueue {
             invariantFailed("\(file.path) is not a file of the process that this append queue belongs to")
         }
         nextNumber += 1
-        return Request(nextNumber, file, token, handler)
+        return Request(nextNumber, .file(file), token, handler)
     }
 
     private func takeSnapshot(_ request: Request) {
@@ -217,6 +227,10 @@ public final class SimulatedAppendQueue: AppendQueue {
     }
 
     private func carryOutSync(_ request: Request) -> IOError? {
+        if case .directory(let directory) = request.target {
+            do { try directory.sync(takesTime: false) } catch { return error }
+            return nil
+        }
         let file = request.file
         let failed: (Bool) -> Void = { [disk] byPowerLoss in
             guard !byPowerLoss else { return }
@@ -271,8 +285,13 @@ final class AppendRequest {
         case syncing
     }
 
+    enum Target {
+        case file(SimulatedFile)
+        case directory(SimulatedOpenDirectory)
+    }
+
     let number: UInt64
-    let file: SimulatedFile
+    let target: Target
     let token: CompletionToken
     let handler: any AppendCompletionHandler
     var stage = Stage.syncing
@@ -289,13 +308,18 @@ final class AppendRequest {
     var writtenSequence: UInt64 = 0
 
     init(
-        _ number: UInt64, _ file: SimulatedFile, _ token: CompletionToken,
+        _ number: UInt64, _ target: Target, _ token: CompletionToken,
         _ handler: any AppendCompletionHandler
     ) {
         self.number = number
-        self.file = file
+        self.target = target
         self.token = token
         self.handler = handler
+    }
+
+    var file: SimulatedFile {
+        guard case .file(let file) = target else { invariantFailed("the sync of a directory has no file") }
+        return file
     }
 
     /// The first `byteCount` bytes were written.

@@ -19,7 +19,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func open(_ path: String, _ mode: OpenMode) throws(IOError) -> any File {
         let exists = disk.lock.withLock { disk.node(path) != nil }
-        let creates = !exists && (mode == .createNew || mode == .createOrOpen)
+        let creates = !exists && mode != .read && mode != .readWrite
         return try disk.perform(.open, path, process, changes: creates, detail: "\(mode)") {
             (_) throws(Refusal) -> SimulatedFile in
             let inode = try findOrCreate(path, mode)
@@ -31,13 +31,14 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     private func findOrCreate(_ path: String, _ mode: OpenMode) throws(Refusal) -> SimulatedInode {
         guard !disk.components(path).isEmpty else { throw Refusal(.isADirectory) }
         let (directory, name) = try disk.parent(path)
+        let isNew = mode == .createNew || mode == .createSynced
         switch directory.entries[name] {
-        case .directory: throw Refusal(mode == .createNew ? .alreadyExists : .isADirectory)
+        case .directory: throw Refusal(isNew ? .alreadyExists : .isADirectory)
         case .file(let inode):
-            if mode == .createNew { throw Refusal(.alreadyExists) }
+            if isNew { throw Refusal(.alreadyExists) }
             return inode
         case nil:
-            guard mode == .createNew || mode == .createOrOpen else { throw Refusal(.noSuchFile) }
+            guard isNew || mode == .createOrOpen else { throw Refusal(.noSuchFile) }
             let inode = SimulatedInode(
                 number: disk.takeNumber(), modifiedMilliseconds: disk.clock.wallClockMilliseconds(),
                 disk.reservations)
@@ -189,11 +190,17 @@ final class SimulatedOpenDirectory: OpenDirectory, @unchecked Sendable {
         self.path = path
     }
 
-    func sync() throws(IOError) {
+    func sync() throws(IOError) { try sync(takesTime: true) }
+
+    /// - Parameter takesTime: false for an append queue, whose requests take time without holding the caller.
+    func sync(takesTime: Bool) throws(IOError) {
         let failed: (Bool) -> Void = { [disk, directory] byPowerLoss in
             if !byPowerLoss { disk.journal.abandon(directory) }
         }
-        try disk.perform(.syncDirectory, path, process, changes: true, cutShort: failed) {
+        try disk.perform(
+            .syncDirectory, path, process, changes: true, detail: takesTime ? "" : "queued",
+            takesTime: takesTime, cutShort: failed
+        ) {
             (_) throws(Refusal) in
             disk.journal.sync(directory)
         }

@@ -1,4 +1,5 @@
 internal import Base
+internal import LogStorage
 internal import RecordFormat
 
 /// Topics, logs and their disks.
@@ -39,6 +40,7 @@ extension NodeMetrics {
             Int($0.byteCount)
         }
         writeDirectories(&writer)
+        writeJournals(&writer)
         var syncTimes: [String: HistogramTable] = [:]
         for (path, times) in lanes.flatMap(\.syncTimes) {
             let none = HistogramTable(rowCount: 1, bounds: times.bounds)
@@ -49,6 +51,33 @@ extension NodeMetrics {
         )
         for (path, times) in syncTimes.sorted(by: { $0.key < $1.key }) where times[0].count > 0 {
             writer.sample([("path", path)], times[0], scale: 1e9)
+        }
+    }
+
+    private func writeJournals(_ writer: inout some MetricWriter) {
+        var sums: [String: JournalStatistics] = [:]
+        for (path, statistics) in lanes.flatMap(\.journals) {
+            sums[path, default: JournalStatistics()].add(statistics)
+        }
+        func write(
+            _ name: StaticString, _ kind: MetricFamily.Kind, _ meaning: StaticString,
+            _ value: (JournalStatistics) -> Int
+        ) {
+            writer.write(name, kind, meaning, status.logDirectories, { [("path", $0.path)] }) {
+                value(sums[$0.path] ?? JournalStatistics())
+            }
+        }
+        write("dmq_journal_bytes", .gauge, "size of the journals in the log directory") { $0.fileByteCount }
+        write("dmq_journal_writes_total", .counter, "writes to journals") { $0.writeCount }
+        write("dmq_journal_written_bytes_total", .counter, "bytes of those writes") { $0.writtenByteCount }
+        write("dmq_journal_entries_total", .counter, "writes of logs that a journal has made durable") {
+            $0.entryCount
+        }
+        write("dmq_journal_overflows_total", .counter, "writes of logs that found the journal full") {
+            $0.overflowCount
+        }
+        write("dmq_journal_checkpoints_total", .counter, "times that space in a journal was freed") {
+            $0.checkpointCount
         }
     }
 

@@ -1,4 +1,5 @@
 internal import Base
+internal import LogStorage
 internal import Replication
 internal import SystemIO
 internal import Transport
@@ -85,6 +86,7 @@ struct LaneSample: Sendable {
     let counts: LaneMetrics.Counts
     let sendTimes: HistogramTable
     let syncTimes: [(path: String, times: HistogramTable)]
+    let journals: [(path: String, statistics: JournalStatistics)]
     let inSyncChanges: InSyncChanges
     let lostRecordCount: Int
     let groupCount: Int
@@ -96,6 +98,7 @@ struct LaneSample: Sendable {
         counts = lane.core.metrics.counts.separated()
         sendTimes = lane.core.lane.sendTimes.separated()
         syncTimes = lane.logLane.syncTimes
+        journals = lane.logLane.journalStatistics
         inSyncChanges = lane.core.replicas.inSyncChanges
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
         let groups = lane.service(GroupService.self).shards.activeMachines

@@ -86,7 +86,10 @@ public final class BrokerNode: @unchecked Sendable {
                 try Self.makeQueue(for: lane, appendQueue, configuration, logger)
             },
             workers: BlockingWork(name: "dmq-disk"), copier: ReplicaCopier(timeSource: timeSource),
-            resolver: NameResolver())
+            resolver: NameResolver(),
+            runJobs: { jobs in
+                WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
+            }, journalOptions: JournalOptions(laneCount: group.lanes.count))
         workers = platform.workers
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
@@ -207,9 +210,7 @@ public final class BrokerNode: @unchecked Sendable {
     /// - Parameter done: called when all lanes serve; not if the node stops before.
     private func recoverAndServe(_ image: MetadataImage, done: @escaping @Sendable () -> Void) {
         warnAboutUnenforcedAccessControl(image)
-        let recovered = assembly.recoverLogs(image) { jobs in
-            WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-        }
+        let recovered = assembly.recoverLogs(image)
         lanes.first.perform { [self] _ in
             assembly.serve(recovered, image, cleaner: cleaner?.cleaner, done: done)
         }

@@ -45,6 +45,9 @@ final class NodeAssembly: @unchecked Sendable {
         let workers: BlockingWork
         let copier: ReplicaCopier
         let resolver: NameResolver
+        /// Runs jobs of the start, side by side if it can, and returns when all have ended.
+        let runJobs: ([@Sendable () -> Void]) -> Void
+        let journalOptions: JournalOptions
     }
 
     let configuration: BrokerConfiguration
@@ -75,7 +78,8 @@ final class NodeAssembly: @unchecked Sendable {
         do {
             store = try LogStore(
                 configuration.logStore, fileSystem: platform.fileSystem,
-                timeSource: platform.lanes[0].timeSource, logger: logger, newID: DirectoryFormat.newID)
+                timeSource: platform.lanes[0].timeSource, logger: logger, run: platform.runJobs,
+                newID: DirectoryFormat.newID)
         } catch {
             throw .directories(error)
         }
@@ -104,7 +108,7 @@ final class NodeAssembly: @unchecked Sendable {
         for lane in platform.lanes {
             let logLane = LogLane(
                 queue: try platform.makeAppendQueue(lane), timeSource: lane.timeSource,
-                seed: SystemRandom.seed())
+                journalOptions: platform.journalOptions, seed: SystemRandom.seed())
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)
@@ -212,8 +216,7 @@ final class NodeAssembly: @unchecked Sendable {
     }
 
     /// Recovers the logs that the node has according to `image`. Waits for the disks.
-    /// - Parameter run: runs jobs, side by side if it can, and returns when all have ended.
-    func recoverLogs(_ image: MetadataImage, run: ([@Sendable () -> Void]) -> Void) -> [RecoveredPartition] {
+    func recoverLogs(_ image: MetadataImage) -> [RecoveredPartition] {
         let values = configuration.settings
         // Asked for each partition, and parsed once for each topic.
         let known = Locked<[String: LogConfiguration]>([:])
@@ -226,7 +229,7 @@ final class NodeAssembly: @unchecked Sendable {
             return parsed
         }
         return store.recoverLogs(
-            choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID, run: run)
+            choosing: { directories.choice($0, $1) }, newID: DirectoryFormat.newID, run: platform.runJobs)
     }
 
     /// Hands the logs to their lanes, which follow the metadata from then on. On the first lane.

@@ -125,6 +125,7 @@ extension LogManager {
         guard let move = moves[partition] else { return nil }
         let (source, future, target) = (move.source, move.future, move.target)
         guard try move.finishCopying() else { return nil }
+        try awaitRevocation(of: partition, in: target.directory)
         try future.takeOver(source)
         // Checkpoint before the rename: otherwise a crash could lose the log start and expose deleted
         // records.
@@ -150,6 +151,7 @@ extension LogManager {
     /// startup deals with the files.
     private func retire(_ source: PartitionLog, id: (UInt64, UInt64)) {
         source.abandon()
+        source.discardJournalEntries()
         checkpoints(of: source)?.remove(source.partition)
         unnamedLeftovers.append((source, id))
         putLeftoversAway()

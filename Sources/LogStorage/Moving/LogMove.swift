@@ -137,6 +137,7 @@ extension PartitionLog {
     /// the copied batches: settings, high watermark, log start offset, producers, leader epochs and
     /// `purgedEndOffset`.
     func takeOver(_ source: PartitionLog) throws(LogError) {
+        topicID = source.topicID
         updateConfiguration(source.configuration)
         advanceHighWatermark(to: source.highWatermark)
         try advanceLogStart(to: source.logStartOffset)

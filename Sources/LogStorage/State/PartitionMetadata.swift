@@ -54,9 +54,18 @@ public struct PartitionMetadata: Hashable, Sendable {
     /// ignored.
     func writeUnsynced(to path: String, _ fileSystem: any FileSystem) throws(IOError) {
         do {
-            let file = try fileSystem.open(path, .createOrOpen)
-            try file.write([BufferSlice(IOBuffer(copying: encoded()))], at: 0)
+            _ = try overwrite(path, fileSystem)
         } catch  where error.errno.meansNoSpace {}
+    }
+
+    /// Writes the file in place, for a log that has never held a record.
+    /// - Returns: the file, which is not synced.
+    func overwrite(_ path: String, _ fileSystem: any FileSystem) throws(IOError) -> any File {
+        let bytes = encoded()
+        let file = try fileSystem.open(path, .createOrOpen)
+        try file.write([BufferSlice(IOBuffer(copying: bytes))], at: 0)
+        if try file.byteCount() > bytes.count { try file.truncate(to: Int64(bytes.count)) }
+        return file
     }
 
     /// Replaces the file, atomically. On return it is on stable storage.

@@ -30,6 +30,8 @@ struct AppendRequest {
     /// one's.
     var generation: UInt32 = 0
 
+    var isSyncedByWrite: Bool { isWrite && file?.syncMethod == .byWrite }
+
     /// Notes that the kernel has taken the next `byteCount` bytes.
     mutating func advance(by byteCount: Int) {
         cursor.advance(by: byteCount, in: slices)
@@ -108,6 +110,31 @@ final class AppendRequestPool {
         places[index].token = token
         places[index].handler = handler
         return index
+    }
+
+    /// Takes the sync of a directory on.
+    func add(
+        _ directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler
+    ) -> Int {
+        guard let directory = directory as? PosixDirectory else {
+            invariantFailed("\(directory.path) belongs to another append queue")
+        }
+        return add(nil, directory.file, at: 0, wantsSync: true, token, handler)
+    }
+
+    /// Notes the kernel's error of a request's sync.
+    func noteSyncError(_ errno: Errno, _ index: Int) {
+        guard let file = places[index].file else { return }
+        places[index].failure = file.syncMethod.failure(errno, path: file.path)
+    }
+
+    /// Delivers the events of a write that has synced itself (`SyncMethod.byWrite`).
+    /// - Returns: their number.
+    func deliverSyncedWrite(_ index: Int) -> Int {
+        let isSynced = places[index].failure == nil && places[index].wantsSync
+        deliver(.written, index)
+        if isSynced { deliver(.synced, index) }
+        return isSynced ? 2 : 1
     }
 
     /// Writes the request's bytes by a system call of this thread; a failure is noted in the request.

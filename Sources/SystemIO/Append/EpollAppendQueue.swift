@@ -4,6 +4,7 @@ internal import Glibc
 
 /// The append queue for where the kernel refuses io_uring: the lane writes with pwritev when it submits, a
 /// few threads call fdatasync, and their outcomes come back through an eventfd that epoll waits for.
+/// The threads also write to files of `OpenMode.createSynced`, because those writes wait for the disk.
 public final class EpollAppendQueue: AppendQueue {
     public var name: String { "epoll" }
     public var pendingCount: Int { requests.count }
@@ -48,9 +49,15 @@ public final class EpollAppendQueue: AppendQueue {
         backlog.append(requests.add(nil, file, at: 0, wantsSync: true, token, handler))
     }
 
+    public func sync(
+        directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler
+    ) {
+        backlog.append(requests.add(directory, token, handler))
+    }
+
     public func submit() {
         while let index = backlog.removeFirst() {
-            if requests.places[index].isWrite {
+            if requests.places[index].isWrite && !requests.places[index].isSyncedByWrite {
                 requests.writeNow(index)
                 ready.append(ReadyEvent(event: .written, index: index))
                 if requests.places[index].failure != nil { continue }
@@ -61,8 +68,13 @@ public final class EpollAppendQueue: AppendQueue {
 
     private func startSync(_ index: Int) {
         guard let file = requests.places[index].file else { return }
+        var job = SyncThreads.Job(
+            descriptor: file.descriptor, device: file.device, index: index, method: file.syncMethod)
+        if requests.places[index].isSyncedByWrite {
+            job.write = (file, requests.places[index].slices, requests.places[index].position)
+        }
         do {
-            try threads.add(SyncThreads.Job(descriptor: file.descriptor, device: file.device, index: index))
+            try threads.add(job)
             syncsUnderWay += 1
         } catch {
             invariantFailed("no thread can be started to sync files: \(error)")
@@ -119,12 +131,13 @@ public final class EpollAppendQueue: AppendQueue {
         while left > 0, let outcome = threads.takeOutcome() {
             left -= 1
             syncsUnderWay -= 1
-            if let error = outcome.error {
-                let path = requests.places[outcome.index].file?.path ?? ""
-                requests.places[outcome.index].failure = SystemCall.failure(.sync, path, error)
+            if let error = outcome.error { requests.noteSyncError(error, outcome.index) }
+            if requests.places[outcome.index].isSyncedByWrite {
+                count += requests.deliverSyncedWrite(outcome.index)
+            } else {
+                requests.deliver(.synced, outcome.index)
+                count += 1
             }
-            requests.deliver(.synced, outcome.index)
-            count += 1
         }
         return count
     }

@@ -7,10 +7,11 @@ internal import Glibc
 ///
 /// | request | what the kernel is asked for |
 /// | --- | --- |
-/// | sync | fdatasync |
+/// | sync | fdatasync; fsync for a directory |
 /// | write | write |
 /// | write then sync, method `linked` | write, linked to fdatasync |
 /// | write then sync, method `inline` | pwritev by the lane at `submit`, then fdatasync by the ring |
+/// | write then sync, file of `OpenMode.createSynced` | write |
 ///
 /// A write that comes back short, which also cancels the sync linked to it, is continued with what is left,
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
@@ -99,6 +100,12 @@ public final class RingAppendQueue: AppendQueue {
         backlog.append(requests.add(nil, file, at: 0, wantsSync: true, token, handler))
     }
 
+    public func sync(
+        directory: any OpenDirectory, _ token: CompletionToken, _ handler: any AppendCompletionHandler
+    ) {
+        backlog.append(requests.add(directory, token, handler))
+    }
+
     public func submit() {
         while true {
             let isAllPrepared = prepareBacklog()
@@ -139,15 +146,15 @@ public final class RingAppendQueue: AppendQueue {
     private func start(_ index: Int) {
         guard let file = requests.places[index].file else { return }
         if !requests.places[index].isWrite || requests.places[index].isWritten {
-            startSync(index, file.descriptor)
+            startSync(index, file)
         } else if requests.places[index].cursor.remaining == 0 {
             requests.places[index].isWritten = true
             finishInline(index)
-        } else if writeMethod == .inline || !file.isWritable {
+        } else if writeMethod == .inline && file.syncMethod != .byWrite || !file.isWritable {
             requests.writeNow(index)
             finishInline(index)
         } else {
-            startWrite(index, file.descriptor)
+            startWrite(index, file)
         }
     }
 
@@ -155,16 +162,18 @@ public final class RingAppendQueue: AppendQueue {
     private func finishInline(_ index: Int) {
         ready.append(ReadyEvent(event: .written, index: index))
         guard let file = requests.places[index].file, requests.places[index].failure == nil else { return }
-        if requests.places[index].wantsSync { startSync(index, file.descriptor) }
+        if requests.places[index].wantsSync { startSync(index, file) }
     }
 
-    private func startSync(_ index: Int, _ descriptor: Int32) {
+    private func startSync(_ index: Int, _ file: PosixFile) {
         requests.places[index].isSyncInFlight = true
-        let taken = ring.prepareDataSync(descriptor, userData: userData(index, .sync))
+        let taken = ring.prepareSync(
+            file.descriptor, isDataOnly: file.syncMethod != .directory, userData: userData(index, .sync))
         invariant(taken, "no room for a sync, though there was room for two requests")
     }
 
-    private func startWrite(_ index: Int, _ descriptor: Int32) {
+    private func startWrite(_ index: Int, _ file: PosixFile) {
+        let descriptor = file.descriptor
         let number = userData(index, .write)
         let position = requests.places[index].position
         guard let vectors = requests.places[index].vectors else {
@@ -176,7 +185,7 @@ public final class RingAppendQueue: AppendQueue {
         let isWhole =
             byteCount == requests.places[index].cursor.remaining
             && byteCount <= SubmissionRing.maximumByteCount
-        let linked = requests.places[index].wantsSync && isWhole
+        let linked = requests.places[index].wantsSync && isWhole && file.syncMethod != .byWrite
         let taken: Bool
         if count == 1, let start = vectors[0].iov_base {
             taken = ring.prepareWrite(
@@ -190,7 +199,7 @@ public final class RingAppendQueue: AppendQueue {
         }
         invariant(taken, "no room for a write, though there was room for two requests")
         requests.places[index].isWriteInFlight = true
-        if linked { startSync(index, descriptor) }
+        if linked { startSync(index, file) }
     }
 
     private static func byteCount(_ vectors: UnsafeMutableBufferPointer<iovec>, _ count: Int) -> Int {
@@ -297,6 +306,7 @@ public final class RingAppendQueue: AppendQueue {
         if result > 0 {
             requests.places[index].advance(by: Int(result))
             if requests.places[index].isWritten {
+                if requests.places[index].isSyncedByWrite { return requests.deliverSyncedWrite(index) }
                 let owesSync = requests.places[index].wantsSync && !requests.places[index].isSyncInFlight
                 if owesSync { goOn(index) }
                 requests.deliver(.written, index)
@@ -327,10 +337,7 @@ public final class RingAppendQueue: AppendQueue {
             goOn(index)
             return 0
         }
-        if error.rawValue != 0 {
-            let path = requests.places[index].file?.path ?? ""
-            requests.places[index].failure = SystemCall.failure(.sync, path, error)
-        }
+        if error.rawValue != 0 { requests.noteSyncError(error, index) }
         requests.deliver(.synced, index)
         return 1
     }

@@ -1,10 +1,10 @@
 internal import Base
-internal import Glibc
 
 /// A small pool of threads that call fdatasync for one `EpollAppendQueue`.
 ///
 /// They are started with the first sync, so that a lane that never syncs has none, and end with `stop`. Each
-/// device has its own queue and its own share of the threads, so a slow disk delays no sync of another.
+/// device has its own queue and its own share of the threads, so a slow disk delays no sync of another. Writes
+/// that sync themselves have a further share on each device, so they never wait behind syncs.
 final class SyncThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held, but for `threads`,
     // which only the owner of the queue touches.
@@ -14,6 +14,9 @@ final class SyncThreads: @unchecked Sendable {
         let device: UInt64
         /// The request's subscript in its queue.
         let index: Int
+        var method = SyncMethod.data
+        /// Set if the job is a write that syncs itself.
+        var write: (file: PosixFile, slices: [BufferSlice], position: Int64)?
     }
 
     struct Outcome {
@@ -23,13 +26,16 @@ final class SyncThreads: @unchecked Sendable {
 
     private struct Device {
         let number: UInt64
+        let takesWrites: Bool
+        /// The number of threads that its jobs may hold.
+        let limit: Int
         var jobs = Backlog<Job>()
         /// Threads that are syncing a file of this device.
         var busyCount = 0
     }
 
     private let monitor = Monitor()
-    /// At most one for each log directory.
+    /// At most two for each log directory.
     private var devices: [Device] = []
     private var outcomes = Backlog<Outcome>()
     private var isStopping = false
@@ -44,7 +50,7 @@ final class SyncThreads: @unchecked Sendable {
     ///   - sync: does a job, and returns its error.
     init(
         limit: Int, event: EventDescriptor,
-        sync: @escaping @Sendable (Job) -> Errno? = { SyncThreads.syncData($0) }
+        sync: @escaping @Sendable (Job) -> Errno? = { SyncThreads.perform($0) }
     ) {
         self.sync = sync
         self.limit = max(limit, 1)
@@ -54,16 +60,23 @@ final class SyncThreads: @unchecked Sendable {
     /// Queues a sync. The descriptor must stay open until its outcome is taken.
     /// - Throws: when there is no thread at all and none can be started.
     func add(_ job: Job) throws(IOError) {
-        if threads.isEmpty { try startThreads(upTo: limit) }
-        let newDeviceCount: Int? = monitor.locked {
-            let known = devices.firstIndex { $0.number == job.device }
-            if known == nil { devices.append(Device(number: job.device)) }
+        let takesWrites = job.write != nil
+        let share = takesWrites ? Self.writeLimit : limit
+        if threads.isEmpty { try startThreads(upTo: share) }
+        let newThreadCount: Int? = monitor.locked {
+            let known = devices.firstIndex { $0.number == job.device && $0.takesWrites == takesWrites }
+            if known == nil {
+                devices.append(Device(number: job.device, takesWrites: takesWrites, limit: share))
+            }
             devices[known ?? devices.count - 1].jobs.append(job)
             monitor.wakeOne()
-            return known == nil ? devices.count : nil
+            return known == nil ? devices.reduce(0) { $0 + $1.limit } : nil
         }
-        if let newDeviceCount { try startThreads(upTo: limit * newDeviceCount) }
+        if let newThreadCount { try startThreads(upTo: newThreadCount) }
     }
+
+    /// A journal has one write of records in flight, and one that extends its file.
+    private static let writeLimit = 2
 
     private func startThreads(upTo count: Int) throws(IOError) {
         while threads.count < count {
@@ -78,9 +91,10 @@ final class SyncThreads: @unchecked Sendable {
         }
     }
 
-    static func syncData(_ job: Job) -> Errno? {
+    static func perform(_ job: Job) -> Errno? {
+        guard let (file, slices, position) = job.write else { return job.method.sync(job.descriptor) }
         do throws(IOError) {
-            _ = try SystemCall.run(.sync, "") { fdatasync(job.descriptor) }
+            try file.write(slices, at: position)
             return nil
         } catch {
             return error.errno
@@ -88,22 +102,27 @@ final class SyncThreads: @unchecked Sendable {
     }
 
     private func work() {
-        while let (job, deviceIndex) = nextJob() {
-            let failure = sync(job)
+        while let (outcome, deviceIndex) = performNextJob() {
             let isFirst = monitor.locked {
                 devices[deviceIndex].busyCount -= 1
-                outcomes.append(Outcome(index: job.index, error: failure))
+                outcomes.append(outcome)
                 return outcomes.count == 1
             }
             if isFirst { event.signal() }
         }
     }
 
+    /// The job is released on return, so its owner can reuse the array of a write without a copy.
+    private func performNextJob() -> (outcome: Outcome, deviceIndex: Int)? {
+        guard let (job, deviceIndex) = nextJob() else { return nil }
+        return (Outcome(index: job.index, error: sync(job)), deviceIndex)
+    }
+
     /// Waits for a job of a device that has not used up its share of the threads.
     private func nextJob() -> (job: Job, deviceIndex: Int)? {
         monitor.locked { () -> (job: Job, deviceIndex: Int)? in
             while !isStopping {
-                if let index = devices.firstIndex(where: { !$0.jobs.isEmpty && $0.busyCount < limit }),
+                if let index = devices.firstIndex(where: { !$0.jobs.isEmpty && $0.busyCount < $0.limit }),
                     let job = devices[index].jobs.removeFirst()
                 {
                     devices[index].busyCount += 1

@@ -59,7 +59,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         workers.finish()
         let platform = NodeAssembly.Platform(
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
-            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver)
+            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver,
+            runJobs: { jobs in for job in jobs { job() } }, journalOptions: .small(seed: SystemRandom.seed()))
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.
@@ -179,7 +180,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     }
 
     private func recoverAndServe(_ image: MetadataImage) {
-        let recovered = assembly.recoverLogs(image) { jobs in for job in jobs { job() } }
+        let recovered = assembly.recoverLogs(image)
         checkRecovered(recovered.map(\.opening.path) + lanes.first.core.logs.all.map(\.path))
         assembly.serve(recovered, image, cleaner: cleaning.cleaner) { [self] in
             if simulation.planner.hasBusyCleaner { cleaning.wakeLanesOften() }

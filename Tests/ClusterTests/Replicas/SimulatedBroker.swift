@@ -63,10 +63,13 @@ final class SimulatedBroker: CheckedBroker {
         queue = SimulatedAppendQueue(fileSystem, seed: simulation.random.next(), pace: simulation.pace)
         lane = LogLane(
             queue: queue, timeSource: simulation.clock,
-            appendMethod: simulation.usesQueuedAppends ? .queued : .direct)
+            appendMethod: simulation.usesQueuedAppends ? .queued : .direct,
+            journalOptions: .small(seed: next))
         logs = LogManager(store: store, lane: lane)
         let settings = LogConfiguration.simulated
-        let recovered = store.recoverLogs(settings: { _ in settings }, run: { jobs in jobs.forEach { $0() } })
+        let recovered = store.recoverLogs(
+            choosing: { _, topicID in .open(settings, topicID) }, newID: { UniqueID(high: 1, low: 1) },
+            run: { jobs in jobs.forEach { $0() } })
         for one in recovered { try logs.adopt(one) }
         replicas = ReplicaManager(logs: logs, logger: logger, newID: newID)
         replicas.settings.maximumLag = ReplicationSimulation.maximumLag

@@ -1,0 +1,137 @@
+// `dmq-journal-<number>`: copies of appends whose segments are not synced yet. The file consists of blocks
+// of 4 KiB. Numbers are big endian.
+//
+// The first block:
+//
+//   offset  size  field
+//   0       4     magic, "DMQJ"
+//   4       4     crc: CRC-32C of the next 12 bytes
+//   8       4     version, 1
+//   12      8     salt: a random number, repeated in each frame
+//
+// The other blocks hold frames, or zeros. A frame is one write. It begins at a block and is padded with
+// zeros, so no write touches a block with acknowledged records:
+//
+//   0       4     magic, "DMQF"
+//   4       4     crc: CRC-32C from the salt to the end of the entries
+//   8       8     salt. Clients cannot know it, so bytes of a record are never taken for a frame.
+//   16      8     sequence: 1 for the first frame, then one more for each
+//   24      8     firstLiveSequence: frames before this one are retired, and their space may be reused
+//   32      4     byteCount: of this header and the entries
+//   36            entries
+//
+// An entry:
+//
+//   0       1     kind: see `JournalEntry.Kind`
+//   1       4     partition
+//   5       16    topic ID
+//   21      8     base offset of the segment
+//   29      4     position in the segment
+//   33      8     end offset of the batches
+//   41      4     length of the batches
+//   45      1     length of the topic's name
+//   46            the topic's name, then the batches as they are in the segment
+//
+// The valid frame with the highest sequence says which frames are live: those from its `firstLiveSequence`
+// to itself.
+
+internal import Base
+public import RecordFormat
+public import SystemIO
+
+/// An entry of a journal, as it was read from the file.
+public struct JournalEntry: Sendable {
+    /// What an entry says about its log.
+    public enum Kind: UInt8, Sendable {
+        /// Batches that are durable with this entry, as all earlier records of the log are.
+        case append = 1
+        /// Batches behind records that were still being synced, so they may follow a hole.
+        case appendBehindSync = 2
+        /// Voids all earlier entries of the partition. Written before a truncation and after a deletion.
+        case revocation = 3
+    }
+
+    public let kind: Kind
+    public let partition: TopicPartition
+    public let topicID: TopicID
+    public let segmentBaseOffset: Offset
+    /// Where the batches begin in the segment's file.
+    public let position: Int64
+    public let endOffset: Offset
+    /// Empty in a revocation.
+    public let batches: BufferSlice
+}
+
+/// The numbers of the format, and its encoders.
+enum JournalFormat {
+    /// A multiple of the sector size of all common disks, as O_DIRECT requires.
+    static let blockByteCount = 4096
+    static let fileMagic: UInt32 = 0x444D_514A
+    static let frameMagic: UInt32 = 0x444D_5146
+    static let version: UInt32 = 1
+    /// In both headers, the checksum covers what follows this position.
+    static let checkedStart = 8
+    static let fileHeaderByteCount = 20
+    static let frameHeaderByteCount = 36
+    static let entryHeaderByteCount = 46
+
+    /// `byteCount` rounded up to whole blocks.
+    static func padded(_ byteCount: Int) -> Int { (byteCount + blockByteCount - 1) & ~(blockByteCount - 1) }
+
+    static func storeFileHeader(salt: UInt64, in buffer: IOBuffer) {
+        store(fileMagic, in: buffer, at: 0)
+        store(version, in: buffer, at: 8)
+        store(salt, in: buffer, at: 12)
+        store(CRC32C.checksum(buffer.bytes(checkedStart..<fileHeaderByteCount)), in: buffer, at: 4)
+    }
+
+    /// Completes the frame whose entries end at `byteCount`.
+    static func storeFrameHeader(
+        salt: UInt64, sequence: UInt64, firstLiveSequence: UInt64, byteCount: Int, in buffer: IOBuffer
+    ) {
+        store(frameMagic, in: buffer, at: 0)
+        store(salt, in: buffer, at: 8)
+        store(sequence, in: buffer, at: 16)
+        store(firstLiveSequence, in: buffer, at: 24)
+        store(UInt32(byteCount), in: buffer, at: 32)
+        store(CRC32C.checksum(buffer.bytes(checkedStart..<byteCount)), in: buffer, at: 4)
+    }
+
+    /// The part of an entry before its batches, with the fields that name the log filled in.
+    static func entryTemplate(_ partition: TopicPartition, _ topicID: TopicID) -> IOBuffer {
+        let name = Array(partition.topic.utf8)
+        let buffer = IOBuffer(copying: [UInt8](repeating: 0, count: entryHeaderByteCount) + name)
+        store(partition.partition, in: buffer, at: 1)
+        store(topicID.rawValue.high, in: buffer, at: 5)
+        store(topicID.rawValue.low, in: buffer, at: 13)
+        store(UInt8(name.count), in: buffer, at: 45)
+        return buffer
+    }
+
+    /// Fills in the other fields of a template that was copied to `start`.
+    static func storeEntry(
+        _ kind: JournalEntry.Kind, _ extent: SegmentExtent, in buffer: IOBuffer, at start: Int
+    ) {
+        store(kind.rawValue, in: buffer, at: start)
+        store(extent.segmentBaseOffset.rawValue, in: buffer, at: start + 21)
+        store(UInt32(extent.position), in: buffer, at: start + 29)
+        store(extent.endOffset.rawValue, in: buffer, at: start + 33)
+        store(UInt32(extent.byteCount), in: buffer, at: start + 41)
+    }
+
+    @inline(__always)
+    private static func store<Value: FixedWidthInteger & BitwiseCopyable>(
+        _ value: Value, in buffer: IOBuffer, at position: Int
+    ) {
+        var bytes = buffer.mutableBytes(position..<position + MemoryLayout<Value>.size)
+        bytes.storeBytes(of: value.bigEndian, toByteOffset: 0, as: Value.self)
+    }
+}
+
+/// Where one write has put its batches.
+struct SegmentExtent {
+    var segmentBaseOffset = Offset.zero
+    var position: Int64 = 0
+    var byteCount = 0
+    var endOffset = Offset.zero
+}

@@ -1,0 +1,181 @@
+internal import Base
+internal import RecordFormat
+internal import SystemIO
+
+/// Copies the live entries of a log directory's journals back into their segments, before any log is opened.
+///
+/// It syncs the segments and then removes each journal, so a crash in between only repeats the work. It never
+/// creates a file: a segment's name is durable before its first record is acknowledged, so a missing segment
+/// was deleted.
+struct JournalReplay: Sendable {
+    let directory: LogDirectory
+
+    /// For each log with entries, the offset below which its records may have been acknowledged as durable.
+    typealias DurableEnds = [TopicPartition: Offset]
+
+    /// Segments that are written and synced side by side.
+    private static let jobCount = JournalCheckpoint.largestSyncLimit
+
+    private var fileSystem: any FileSystem { directory.fileSystem }
+    private var logger: Logger { directory.logger.named("journal") }
+
+    /// - Parameters:
+    ///   - wasShutDownCleanly: dmq removes its journals before it marks a directory as clean. If there is one
+    ///     nevertheless, Kafka or an earlier release has used the directory since.
+    ///   - run: runs jobs, side by side if it can, and returns when all have ended.
+    func run(wasShutDownCleanly: Bool, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
+        var ends = DurableEnds()
+        let names = try fileSystem.contents(ofDirectory: directory.path)
+            .filter { $0.kind == .regular && LogLayout.isJournal($0.name) }.map(\.name)
+        for name in names.sorted() {
+            let path = LogLayout.path(directory.path, name)
+            if wasShutDownCleanly {
+                logger.log(
+                    .warn, "journal discarded: another broker has used the directory since it was written",
+                    [LogField("path", path)])
+            } else {
+                ends.merge(try replay(path, run), uniquingKeysWith: max)
+            }
+            try fileSystem.remove(path)
+        }
+        if !names.isEmpty { try fileSystem.syncDirectory(directory.path) }
+        return ends
+    }
+
+    private func replay(_ path: String, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
+        let contents = try JournalContents(reading: try fileSystem.open(path, .read))
+        var damage = contents.damage
+        var logs: [TopicPartition: [JournalEntry]] = [:]
+        for frame in contents.liveFrames {
+            do {
+                for entry in try contents.entries(of: frame) {
+                    if entry.kind == .revocation {
+                        logs[entry.partition] = nil
+                    } else {
+                        logs[entry.partition, default: []].append(entry)
+                    }
+                }
+            } catch {
+                damage = "\(error)"
+            }
+        }
+        if let damage { try reportDamage(path, damage) }
+        let ends = try restore(Array(logs.values), run)
+        logger.log(
+            .info, "journal replayed",
+            [
+                LogField("path", path), LogField("frames", contents.liveFrames.count),
+                LogField("partitions", logs.count),
+            ])
+        return ends
+    }
+
+    /// It is unknown which logs the missing frames belonged to. Without its stored epoch, the broker counts
+    /// as one that has lost records, and the controller prefers other replicas.
+    private func reportDamage(_ path: String, _ reason: String) throws(IOError) {
+        logger.log(
+            .error, "journal is damaged, acknowledged records may be missing",
+            [LogField("path", path), LogField("reason", reason)])
+        try SegmentSwap.removeIfPresent(LogLayout.path(directory.path, LogLayout.brokerEpochFile), fileSystem)
+        try fileSystem.syncDirectory(directory.path)
+    }
+
+    private func restore(
+        _ logs: [[JournalEntry]], _ run: ([@Sendable () -> Void]) -> Void
+    ) throws -> DurableEnds {
+        let work = SharedWork<[JournalEntry], Result<DurableEnds, any Error>>(logs)
+        let job = { @Sendable in
+            while let entries = work.claimNext() { work.finish(Result { try restore(entries) }) }
+        }
+        run(Array(repeating: job, count: min(logs.count, Self.jobCount)))
+        var ends = DurableEnds()
+        for result in work.results { ends.merge(try result.get(), uniquingKeysWith: max) }
+        return ends
+    }
+
+    // MARK: One log
+
+    /// Writes the entries of one log to its segments, durably.
+    private func restore(_ all: [JournalEntry]) throws -> DurableEnds {
+        guard let last = all.last else { return [:] }
+        let path = LogLayout.path(directory.path, LogLayout.directoryName(last.partition))
+        guard try belongs(path, to: last.topicID) else { return [:] }
+        let entries = all.filter { $0.topicID == last.topicID }
+        var runs: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
+        for (baseOffset, inSegment) in Dictionary(grouping: entries, by: \.segmentBaseOffset) {
+            guard let file = try open(LogLayout.path(path, LogLayout.fileName(.log, baseOffset))) else {
+                continue
+            }
+            runs += Self.contiguousRuns(inSegment).map { (file, $0) }
+        }
+        for (file, run) in runs where try holdsOtherBatches(file, run) {
+            logger.log(
+                .warn,
+                "journal entries discarded: another broker has changed the log since they were written",
+                [LogField("path", file.path)])
+            return [:]
+        }
+        // Also write bytes that seem to be there: after a failed sync they may be only in the page cache.
+        for (index, (file, run)) in runs.enumerated() {
+            try file.write(run.map(\.batches), at: run[run.startIndex].position)
+            if index + 1 == runs.count || runs[index + 1].file !== file { try file.sync(.data) }
+        }
+        return entries.last { $0.kind == .append }.map { [last.partition: $0.endOffset] } ?? [:]
+    }
+
+    /// Whether the directory at `path` is a log of that topic. If its ID is unreadable, it gets the entries:
+    /// the log cannot be opened until that is repaired, and needs them then.
+    private func belongs(_ path: String, to topicID: TopicID) throws -> Bool {
+        do throws(StateFileError) {
+            let file = LogLayout.path(path, LogLayout.partitionMetadata)
+            return try PartitionMetadata.read(file, fileSystem).map { $0.topicID == topicID } ?? true
+        } catch {
+            if case .io = error { throw error }
+            return true
+        }
+    }
+
+    private func open(_ path: String) throws(IOError) -> (any File)? {
+        do {
+            return try fileSystem.open(path, .readWrite)
+        } catch {
+            guard error.errno == .noSuchFile else { throw error }
+            return nil
+        }
+    }
+
+    /// Splits the entries of a segment where a direct sync has covered the bytes between them.
+    private static func contiguousRuns(_ entries: [JournalEntry]) -> [ArraySlice<JournalEntry>] {
+        var runs: [ArraySlice<JournalEntry>] = []
+        var start = 0
+        for (index, entry) in entries.enumerated() {
+            let end = entry.position + Int64(entry.batches.byteCount)
+            guard index + 1 == entries.count || entries[index + 1].position != end else { continue }
+            runs.append(entries[start...index])
+            start = index + 1
+        }
+        return runs
+    }
+
+    /// Whether an intact batch with another checksum stands where an entry begins. No crash leaves that, only
+    /// a broker that has appended to the log without knowing the journal.
+    private func holdsOtherBatches(_ file: any File, _ run: ArraySlice<JournalEntry>) throws -> Bool {
+        let start = run[run.startIndex].position
+        let buffer = IOBuffer(byteCount: run.reduce(0) { $0 + $1.batches.byteCount })
+        // Sectors that cannot be read are damage, which the entries repair.
+        let byteCount = (try? file.read(into: buffer, 0..<buffer.byteCount, at: start)) ?? 0
+        let fileByteCount = try file.byteCount()
+        for entry in run where entry.position - start < byteCount {
+            guard
+                let found = try? RecordBatchHeader(
+                    parsing: buffer.bytes(Int(entry.position - start)..<byteCount)),
+                found.crc != (try? RecordBatchHeader(parsing: entry.batches.bytes))?.crc,
+                Int64(found.byteCount) <= fileByteCount - entry.position
+            else { continue }
+            let batch = IOBuffer(byteCount: found.byteCount)
+            _ = try? file.read(into: batch, 0..<found.byteCount, at: entry.position)
+            if (try? RecordBatch.validate(batch.bytes, header: found)) != nil { return true }
+        }
+        return false
+    }
+}

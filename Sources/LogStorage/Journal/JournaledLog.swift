@@ -1,0 +1,151 @@
+internal import RecordFormat
+internal import SystemIO
+
+/// Connects one log with the journal of its lane and directory, and knows what the journal has of that log.
+///
+/// The journal keeps this object while it has the log's entries, also after the log is closed. If the log was
+/// abandoned without a sync, its entries are then never retired, and the next start replays them.
+final class JournaledLog {
+    unowned let journal: Journal
+    let partition: TopicPartition
+    private let topicID: TopicID
+    /// Cleared when the log is closed. Not weak, which would slow down every append.
+    unowned(unsafe) var commit: GroupCommit?
+    /// Made with the first entry, because most logs are idle.
+    private(set) lazy var template = JournalFormat.entryTemplate(partition, topicID)
+
+    /// The frame with the log's newest entry; 0 if it has no entry, or all are void.
+    private(set) var lastSequence: UInt64 = 0
+    /// No frame before this one has a valid entry of the log.
+    private var firstSequence: UInt64 = 0
+    /// The frame with the log's revocation, while that is being written.
+    var revocationSequence: UInt64?
+    /// Whether the journal's next checkpoint knows of this log.
+    var isListed = false
+    /// The end offset of the newest entry.
+    private var endOffset = Offset.zero
+    /// The records below this offset are durable in their segments.
+    private var segmentEndOffset = Offset.zero
+    /// The value of `endOffset` when the running checkpoint began.
+    private var checkpointOffset = Offset.zero
+    private var isRevoking = false
+    /// The log's bytes in the frame `lastSequence`.
+    private var frameByteCount = 0
+    /// The bytes of entries since the last sync of the segment began.
+    private var unsyncedByteCount = 0
+    /// Whether the last sync of the segment was large. The next one probably is too, so nothing is copied.
+    private var isBulk = false
+
+    init(_ journal: Journal, _ partition: TopicPartition, _ topicID: TopicID) {
+        self.journal = journal
+        self.partition = partition
+        self.topicID = topicID
+    }
+
+    // MARK: Appends
+
+    /// Copies batches that were just written to the segment into the journal's next frame.
+    /// - Returns: false if the log has to sync its segment instead.
+    func stage(
+        _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, mayDelay: Bool
+    ) -> Bool {
+        let journal = self.journal
+        guard journal.isOpen, !isBulk, !isRevoking else { return false }
+        let byteCount = stagedByteCount(journal) + extent.byteCount
+        guard byteCount <= journal.options.bulkByteCount,
+            journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
+        else { return false }
+        lastSequence = journal.nextSequence
+        frameByteCount = byteCount
+        endOffset = extent.endOffset
+        unsyncedByteCount += extent.byteCount
+        return true
+    }
+
+    private func stagedByteCount(_ journal: Journal) -> Int {
+        lastSequence == journal.nextSequence ? frameByteCount : 0
+    }
+
+    /// The frame `sequence` is durable, and with it the log's entry that ends at `endOffset`.
+    func noteWritten(_ endOffset: Offset, in sequence: UInt64) {
+        // A truncation may have voided the entry, and given its offsets to other records.
+        guard lastSequence > 0, sequence >= firstSequence else { return }
+        if unsyncedByteCount >= journal.options.writeBackByteCount { syncSegment() }
+        commit?.noteJournaled(through: endOffset)
+    }
+
+    /// The log syncs its segment for `byteCount` bytes that the journal does not have.
+    func noteDirectSync(byteCount: Int) {
+        let journal = self.journal
+        isBulk = stagedByteCount(journal) + byteCount > journal.options.bulkByteCount
+        unsyncedByteCount = 0
+        if !isBulk { journal.noteSmallSync() }
+    }
+
+    // MARK: Checkpoints
+
+    /// Whether recovery would still find entries of this log.
+    var hasLiveEntries: Bool { lastSequence > 0 && !journal.isRetired(lastSequence) }
+
+    /// Whether the segments have everything that the log's entries have.
+    var isSegmentSynced: Bool { segmentEndOffset >= endOffset }
+
+    var isCheckpointed: Bool { segmentEndOffset >= checkpointOffset }
+
+    func beginCheckpoint() {
+        isListed = false
+        checkpointOffset = endOffset
+    }
+
+    func syncSegment() {
+        if commit?.syncInBackground() == true { unsyncedByteCount = 0 }
+    }
+
+    /// A sync has completed, and the log's segments are durable below `offset`.
+    func noteSegmentSynced(through offset: Offset) {
+        let wasAwaited = !isCheckpointed
+        segmentEndOffset = offset
+        if wasAwaited { journal.advance() }
+    }
+
+    // MARK: Revocation
+
+    /// Takes the next step to make the log independent of the journal, as a truncation needs: syncs the
+    /// segment, then voids the entries. The log must get no appends meanwhile.
+    /// - Returns: true when no replay will touch the log any more; until then, call it again.
+    func leave() -> Bool {
+        if isRevoking { return false }
+        guard hasLiveEntries else {
+            forgetEntries()
+            return true
+        }
+        if isSegmentSynced { revoke() } else { syncSegment() }
+        return false
+    }
+
+    /// Voids the entries of a log that is deleted, without syncing its segment. Does not wait.
+    func discard() {
+        checkpointOffset = .zero
+        endOffset = .zero
+        if hasLiveEntries { revoke() }
+    }
+
+    private func revoke() {
+        guard !isRevoking else { return }
+        isRevoking = true
+        journal.revoke(self)
+    }
+
+    /// The entries are void or retired on disk.
+    func forgetEntries() {
+        firstSequence = journal.nextSequence
+        lastSequence = 0
+        revocationSequence = nil
+        isRevoking = false
+        endOffset = .zero
+        checkpointOffset = .zero
+    }
+
+    /// The log was truncated, and its segments are durable below `offset`.
+    func noteTruncation(segmentEndOffset offset: Offset) { segmentEndOffset = offset }
+}
