@@ -368,13 +368,13 @@ final class GroupCommit: AppendCompletionHandler {
     // MARK: Rolls, truncations and the end
 
     /// Syncs the files of a roll, or of a new log, in the background. No append may be pending.
-    /// - Parameter holdsWrites: writes no append before they are durable.
-    func sync(_ files: FileSyncs, for purpose: SyncProgress.Purpose, holdsWrites: Bool = false) {
+    /// A new log writes no append before they are durable.
+    func sync(_ files: FileSyncs, for purpose: SyncProgress.Purpose) {
         invariant(
             pending.isEmpty && writeInFlight == nil, "\(pendingByteCount) bytes pending at a \(purpose)")
         guard let queue else { return }
         files.submit(to: queue, addTicket(purpose, endOffset: writtenEndOffset, files: files), self)
-        if holdsWrites { creationSyncs = files }
+        if purpose == .creation { creationSyncs = files }
     }
 
     /// Waits until all queued appends are written. Throws if a write or sync has failed.

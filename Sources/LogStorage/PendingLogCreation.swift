@@ -31,6 +31,7 @@ struct PendingLogCreation {
 
 extension PartitionLog {
     /// Makes a new log's directory, file names and topic ID durable. Called before its first change.
+    /// - Parameter inBackground: a log with a topic ID does not wait, but holds its appends back until then.
     func settle(inBackground: Bool) throws(LogError) {
         guard let pendingCreation else { return }
         do throws(IOError) {
@@ -42,8 +43,10 @@ extension PartitionLog {
             }
             syncs.add(directory: try place.openDirectory())
             try directory.addSync(ofChild: pendingCreation.number, to: syncs)
-            if inBackground && commit.wave.heldFileCount < SyncWave.heldFileLimit {
-                commit.sync(syncs, for: .creation, holdsWrites: pendingCreation.topicID != nil)
+            if inBackground, pendingCreation.topicID != nil,
+                commit.wave.heldFileCount < SyncWave.heldFileLimit
+            {
+                commit.sync(syncs, for: .creation)
             } else {
                 try syncs.perform()
             }

@@ -64,13 +64,17 @@ final class SyncThreads: @unchecked Sendable {
         let share = takesWrites ? Self.writeLimit : limit
         if threads.isEmpty { try startThreads(upTo: share) }
         let newThreadCount: Int? = monitor.locked {
-            let known = devices.firstIndex { $0.number == job.device && $0.takesWrites == takesWrites }
-            if known == nil {
-                devices.append(Device(number: job.device, takesWrites: takesWrites, limit: share))
+            var index = 0
+            while index < devices.count,
+                devices[index].number != job.device || devices[index].takesWrites != takesWrites
+            {
+                index += 1
             }
-            devices[known ?? devices.count - 1].jobs.append(job)
+            let isNew = index == devices.count
+            if isNew { devices.append(Device(number: job.device, takesWrites: takesWrites, limit: share)) }
+            devices[index].jobs.append(job)
             monitor.wakeOne()
-            return known == nil ? devices.reduce(0) { $0 + $1.limit } : nil
+            return isNew ? devices.reduce(0) { $0 + $1.limit } : nil
         }
         if let newThreadCount { try startThreads(upTo: newThreadCount) }
     }
