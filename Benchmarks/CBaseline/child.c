@@ -115,18 +115,26 @@ int dmq_child_time(const dmq_child *child, dmq_processor_time *time) {
     return 0;
 }
 
-int64_t dmq_child_memory(const dmq_child *child) {
+/// The number behind `key` in a file of the child below /proc; -1 if it is missing.
+static int64_t read_number(const dmq_child *child, const char *name, const char *key) {
     char path[64], line[128];
-    long long kibibytes = -1;
-    snprintf(path, sizeof path, "/proc/%d/status", child->pid);
+    long long number = -1;
+    snprintf(path, sizeof path, "/proc/%d/%s", child->pid, name);
     FILE *file = fopen(path, "r");
     if (!file) return -1;
     while (fgets(line, sizeof line, file)) {
-        if (sscanf(line, "VmRSS: %lld kB", &kibibytes) == 1) break;
+        if (strncmp(line, key, strlen(key)) == 0 && sscanf(line + strlen(key), "%lld", &number) == 1) break;
     }
     fclose(file);
+    return number;
+}
+
+int64_t dmq_child_memory(const dmq_child *child) {
+    int64_t kibibytes = read_number(child, "status", "VmRSS:");
     return kibibytes < 0 ? -1 : kibibytes * 1024;
 }
+
+int64_t dmq_child_disk_reads(const dmq_child *child) { return read_number(child, "io", "read_bytes:"); }
 
 int dmq_child_descriptors(const dmq_child *child) {
     char path[64];

@@ -225,7 +225,8 @@ static int64_t receive_fetched(dmq_load *load, const fetch_request *request) {
     return length;
 }
 
-int dmq_load_fetch(dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latencies, uint64_t *answerCount) {
+int dmq_load_fetch(
+    dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latencies, dmq_fetch_outcome *outcome) {
     struct {
         uint64_t offset, left;
         int isAsked;
@@ -245,7 +246,9 @@ int dmq_load_fetch(dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latenci
         partitions[number].isAsked = 0;
     }
     while (left > 0) {
-        for (int number = 0; number < count && sent - done < (uint64_t)plan->inFlight; number++) {
+        int isOver = dmq_nanoseconds() >= plan->deadline;
+        if (isOver && done == sent) break;
+        for (int number = 0; !isOver && number < count && sent - done < (uint64_t)plan->inFlight; number++) {
             int partition = turn;
             turn = turn + 1 == count ? 0 : turn + 1;
             if (partitions[partition].isAsked || partitions[partition].left == 0) continue;
@@ -273,7 +276,7 @@ int dmq_load_fetch(dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latenci
         partitions[partition].offset += batches * plan->batchRecordCount;
         left -= byteCount;
     }
-    *answerCount = done;
+    *outcome = (dmq_fetch_outcome){done, plan->byteCount * (uint64_t)count - left};
     return 0;
 }
 

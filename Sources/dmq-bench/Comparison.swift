@@ -12,6 +12,8 @@ protocol Benchmark: AnyObject {
     var metrics: [Metric] { get }
     /// What the figures are to be.
     var targets: [Target] { get }
+    /// Further work whose figures are shown for orientation, without ratios.
+    var references: [Reference] { get }
 
     /// Makes what both sides need; not timed.
     func prepare() throws
@@ -23,6 +25,13 @@ protocol Benchmark: AnyObject {
 
 extension Benchmark {
     var baselineName: String { "C" }
+    var references: [Reference] { [] }
+}
+
+/// Work that gets a column of its own in a benchmark's report.
+struct Reference {
+    let name: String
+    let run: () throws -> Sample
 }
 
 /// What a figure is to be.
@@ -74,9 +83,12 @@ struct Figure {
     /// The median of the ratios of each run of ours to the run of the baseline just before it, so that what
     /// slows the machine for a while slows both.
     let ratio: Double?
+    /// One for each reference; nil where it has no such figure.
+    let referenceMedians: [Double?]
 
+    /// - Parameter references: the samples of each reference.
     /// - Returns: nil where the samples say nothing about the metric.
-    init?(_ metric: Metric, ours: [Sample], baseline: [Sample]) {
+    init?(_ metric: Metric, ours: [Sample], baseline: [Sample], references: [[Sample]] = []) {
         let values = ours.compactMap(metric.value)
         guard let middle = dmq_bench.median(of: values), let best = metric.best(of: values) else {
             return nil
@@ -94,6 +106,7 @@ struct Figure {
             return value / other
         }
         ratio = dmq_bench.median(of: ratios)
+        referenceMedians = references.map { dmq_bench.median(of: $0.compactMap(metric.value)) }
     }
 }
 
@@ -113,6 +126,7 @@ func median(of values: [Double]) -> Double? {
 struct Comparison {
     let title: String
     var baselineName = "C"
+    var referenceNames: [String] = []
     let settings: [(name: String, value: String)]
     let figures: [Figure]
     let targets: [Target]
@@ -122,27 +136,36 @@ struct Comparison {
     /// Of the last run of ours.
     let hash: UInt64
 
-    /// Runs baseline and ours in turn, `count` times.
+    /// Runs the baseline, ours and the references in turn, `count` times.
     /// - Parameter showsTargets: false where the sizes are too small to say anything.
     static func run(
         _ benchmark: any Benchmark, count: Int, showsTargets: Bool, progress: Progress
     ) throws -> Comparison {
-        progress.begin(benchmark.title, steps: count * 2 + 2)
+        let references = benchmark.references
+        progress.begin(benchmark.title, steps: count * (2 + references.count) + 2)
         try benchmark.prepare()
         progress.step()
         var baseline: [Sample] = []
         var ours: [Sample] = []
+        var others: [[Sample]] = references.map { _ in [] }
         for _ in 0..<count {
             baseline.append(try benchmark.runBaseline())
             progress.step()
             ours.append(try benchmark.run())
             progress.step()
+            for (place, reference) in references.enumerated() {
+                others[place].append(try reference.run())
+                progress.step()
+            }
         }
         try benchmark.finish()
         progress.end()
         return Comparison(
-            title: benchmark.title, baselineName: benchmark.baselineName, settings: benchmark.settings,
-            figures: benchmark.metrics.compactMap { Figure($0, ours: ours, baseline: baseline) },
+            title: benchmark.title, baselineName: benchmark.baselineName,
+            referenceNames: references.map(\.name), settings: benchmark.settings,
+            figures: benchmark.metrics.compactMap {
+                Figure($0, ours: ours, baseline: baseline, references: others)
+            },
             targets: showsTargets ? benchmark.targets : [], runCount: count,
             loadAverage: dmq_load_average(), hash: ours.last?.hash ?? 0)
     }

@@ -8,11 +8,12 @@ enum Report {
         var text = "\(comparison.title)\n"
         let settings = comparison.settings.map { "\($0.name) \($0.value)" }.joined(separator: ", ")
         if !settings.isEmpty { text += "  \(settings)\n" }
-        var table = TextTable(columns: [
-            ("", .left), ("unit", .left), ("dmq", .right), ("best", .right),
-            (comparison.baselineName, .right), ("best", .right), ("dmq/\(comparison.baselineName)", .right),
-            ("target", .left),
-        ])
+        var table = TextTable(
+            columns: [
+                ("", .left), ("unit", .left), ("dmq", .right), ("best", .right),
+                (comparison.baselineName, .right), ("best", .right),
+                ("dmq/\(comparison.baselineName)", .right),
+            ] + comparison.referenceNames.map { ($0, .right) } + [("target", .left)])
         for figure in comparison.figures {
             let target = comparison.target(of: figure)
             var verdict = ""
@@ -20,11 +21,12 @@ enum Report {
                 let text = target.text(baseline: comparison.baselineName)
                 verdict = "\(text) \(target.isMet(by: figure) == true ? "met" : "MISSED")"
             }
-            table.append([
+            let cells: [String] = [
                 figure.metric.name, figure.metric.unit, number(figure.median), number(figure.best),
                 figure.baselineMedian.map(number) ?? "", figure.baselineBest.map(number) ?? "",
-                figure.ratio.map { DecimalText.format($0, fractionDigits: 2) } ?? "", verdict,
-            ])
+                figure.ratio.map { DecimalText.format($0, fractionDigits: 2) } ?? "",
+            ]
+            table.append(cells + figure.referenceMedians.map { $0.map(number) ?? "" } + [verdict])
         }
         text += table.lines.map { "  \($0)\n" }.joined()
         let hash = comparison.hash == 0 ? "" : ", hash \(String(comparison.hash, radix: 16))"
@@ -67,6 +69,13 @@ enum Report {
             json.field("baselineMedian", figure.baselineMedian)
             json.field("baselineBest", figure.baselineBest)
             json.field("ratio", figure.ratio)
+            if !comparison.referenceNames.isEmpty {
+                json.object("references") { json in
+                    for (name, median) in zip(comparison.referenceNames, figure.referenceMedians) {
+                        json.field(name, median)
+                    }
+                }
+            }
             if let target = comparison.target(of: figure) {
                 json.field("target", target.text(baseline: comparison.baselineName))
                 json.field("isMet", target.isMet(by: figure))

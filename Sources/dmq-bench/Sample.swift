@@ -34,8 +34,26 @@ struct Sample {
     var systemNanoseconds: UInt64 = 0
     var operationLatency = LatencyHistogram()
     var syncLatency = LatencyHistogram()
+    /// From the time when a record was due until a consumer had it.
+    var deliveryLatency = LatencyHistogram()
+    var worstSecond = WorstSecond()
+    /// Of one node; nil if they were not counted.
+    var logChanges: dmq_log_changes?
+    /// What a consumer of old records got.
+    var backfillByteCount: UInt64 = 0
+    /// What a server read from the disk; nil if it is unknown.
+    var diskReadByteCount: UInt64?
     /// Of what was worked on, so that no work can be left out as useless.
     var hash: UInt64 = 0
+}
+
+/// The worst values of a run's seconds, which need not be from the same second. Nil if not measured.
+struct WorstSecond {
+    /// The p99 of acknowledgements, in nanoseconds.
+    var latency: UInt64?
+    /// The p99 of `Sample.deliveryLatency`.
+    var deliveryLatency: UInt64?
+    var recordsPerSecond: Double?
 }
 
 /// Whose processor time is measured.
@@ -135,6 +153,25 @@ extension Metric {
         Double(sample.userNanoseconds + sample.systemNanoseconds) / 1e9
     }
     static let timePerRecord = timePer("record") { $0.recordCount }
+    static let timePerBatch = timePer("batch") { $0.operationCount }
+    static let recordsPerBatch = Metric("records per batch", "", isBetterHigh: true) { sample in
+        sample.operationCount == 0 ? nil : Double(sample.recordCount) / Double(sample.operationCount)
+    }
+    static let worstLatency = Metric("acknowledged p99, worst second", "us") { sample in
+        sample.worstSecond.latency.map { Double($0) / 1000 }
+    }
+    static let worstDeliveryLatency = Metric("tail consumer p99, worst second", "us") { sample in
+        sample.worstSecond.deliveryLatency.map { Double($0) / 1000 }
+    }
+    static let worstRecords = Metric("records, worst second", "1/s", isBetterHigh: true) { sample in
+        sample.worstSecond.recordsPerSecond
+    }
+    static let backfill = Metric("backfill", "MB/s", isBetterHigh: true) { sample in
+        perSecond(sample.backfillByteCount, sample).map { $0 / 1e6 }
+    }
+    static let diskReads = Metric("read from the disk", "MB/s", isBetterHigh: true) { sample in
+        sample.diskReadByteCount.map { (perSecond($0, sample) ?? 0) / 1e6 }
+    }
     static let coreShare = Metric("CPU", "% of a core") { sample in
         sample.wallNanoseconds == 0
             ? nil

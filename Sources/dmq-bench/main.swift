@@ -2,8 +2,10 @@ import CBaseline
 internal import CommandLineKit
 
 /// Runs the program.
+///
+/// Suites block their thread. On the main actor that takes no thread from the tasks of their clients.
 /// - Returns: its exit status.
-func run(_ arguments: [String]) async -> Int32 {
+@MainActor func run(_ arguments: [String]) async -> Int32 {
     do {
         if let name = arguments.first, let tool = BenchTool(rawValue: name) {
             return try await run(tool, Array(arguments.dropFirst()))

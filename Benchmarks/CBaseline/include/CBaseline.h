@@ -107,6 +107,41 @@ int dmq_baseline_append(
     const int *files, int fileCount, const dmq_batches *batches, const dmq_append_plan *plan,
     uint64_t *written, uint64_t *synced, dmq_append_outcome *outcome);
 
+// MARK: Appending to many files
+
+/// When an append counts as acknowledged.
+typedef enum {
+    /// When it is written to the page cache.
+    dmq_scatter_cache,
+    /// After an fdatasync of its file. 16 threads sync; the appends that wait for a file share one sync.
+    dmq_scatter_syncs,
+    /// After a write to the journal, which all waiting appends share. The files are synced once, at the end.
+    dmq_scatter_journal,
+} dmq_scatter_method;
+
+typedef struct {
+    dmq_scatter_method method;
+    int fileCount;
+    /// Appends in all.
+    uint64_t count;
+    /// Nanoseconds between two appends.
+    uint64_t interval;
+    /// At most 1 MiB.
+    size_t recordByteCount;
+    /// For `dmq_scatter_journal`: from `dmq_journal_create`. It is overwritten in a circle.
+    int journal;
+    int journalMebibytes;
+} dmq_scatter_plan;
+
+/// Opens a file with O_DSYNC, and with O_DIRECT if the file system has it. All its blocks are written, so
+/// that later writes change no metadata.
+int dmq_journal_create(const char *path, int mebibytes);
+
+/// Appends each record to a random one of `files` when it is due.
+///
+/// - `latencies`: room for one an append, from when it was due until it is acknowledged.
+int dmq_baseline_scatter(const int *files, const dmq_scatter_plan *plan, uint64_t *latencies);
+
 // MARK: Reading
 
 /// A TCP connection over loopback, and a thread that reads what comes and throws it away.
@@ -213,13 +248,21 @@ typedef struct {
     /// All batches are alike.
     uint64_t batchByteCount;
     uint64_t batchRecordCount;
+    /// Nothing more is requested from this time of `dmq_nanoseconds` on.
+    uint64_t deadline;
 } dmq_fetch_plan;
+
+typedef struct {
+    uint64_t answerCount;
+    /// Of whole batches.
+    uint64_t byteCount;
+} dmq_fetch_outcome;
 
 /// Reads the partitions from the beginning, one a request, in turn; the records are thrown away unseen.
 ///
 /// - `latencies`: room for one an answer, at most one a batch; may be null.
-/// - `answerCount`: gets the number of answers.
-int dmq_load_fetch(dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latencies, uint64_t *answerCount);
+int dmq_load_fetch(
+    dmq_load *load, const dmq_fetch_plan *plan, uint64_t *latencies, dmq_fetch_outcome *outcome);
 
 /// Asks for the metadata of all topics and waits for the answer.
 int dmq_load_ask_metadata(dmq_load *load);
@@ -245,6 +288,26 @@ int dmq_crowd_produce(dmq_crowd *crowd, uint64_t count, uint64_t *latencies, uin
 int dmq_crowd_error(const dmq_crowd *crowd);
 void dmq_crowd_disperse(dmq_crowd *crowd);
 
+// MARK: Watching a log directory
+
+typedef struct {
+    /// Segments that appeared.
+    uint64_t rollCount;
+    /// Segments that were renamed or removed.
+    uint64_t deletionCount;
+    /// Writes of the file with the recovery points.
+    uint64_t checkpointCount;
+} dmq_log_changes;
+
+/// Returns a descriptor for `dmq_baseline_close`.
+int dmq_watch_open(void);
+
+/// Watches the names in a directory, but not those in its subdirectories.
+int dmq_watch_add(int watch, const char *directory);
+
+/// Adds the changes since the last call. Fails with EOVERFLOW if the kernel's queue has dropped some.
+int dmq_watch_count(int watch, dmq_log_changes *changes);
+
 // MARK: Other processes
 
 /// A program that was started; its standard output goes here, its errors where ours go. It ends with the
@@ -269,6 +332,9 @@ int dmq_child_time(const dmq_child *child, dmq_processor_time *time);
 
 /// Resident bytes, -1 on failure.
 int64_t dmq_child_memory(const dmq_child *child);
+
+/// Bytes that it has read from disks, not from the page cache; -1 if the kernel does not count them.
+int64_t dmq_child_disk_reads(const dmq_child *child);
 
 /// Descriptors it has open, -1 on failure.
 int dmq_child_descriptors(const dmq_child *child);

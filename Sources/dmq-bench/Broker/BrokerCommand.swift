@@ -6,7 +6,8 @@ import LogStorage
 enum BrokerCommand {
     enum Action: String, CommandAction {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling
+            ceiling, keyed, backfill
+        case batchCost = "batch-cost"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
         case replicationPartitions = "replication-partitions"
@@ -46,7 +47,22 @@ enum BrokerCommand {
                 name: "replication-partitions",
                 summary: "Idle costs and failover time with many replicated partitions."),
             CommandDescription(
-                name: "all", summary: "Runs the broker benchmarks and compares them with their targets."),
+                name: "keyed",
+                summary: "Keyed records over many partitions: synced compared with page-cache.",
+                notes: [
+                    "Measures 6, 100 and 1000 partitions with batches of 16KiB, on one node at 20000 records "
+                        + "per second, on three nodes at 5000, and on both without a limit. --partitions, "
+                        + "--nodes, --pace, --rate and --batch-bytes replace these values.",
+                    "All twelve loads take about 7 minutes for each of the --repeat runs.",
+                ]),
+            CommandDescription(
+                name: "batch-cost",
+                summary: "CPU time of three nodes for keyed batches of one record and of 16KiB."),
+            CommandDescription(
+                name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
+            CommandDescription(
+                name: "all",
+                summary: "Runs the benchmarks above with their targets, except requests and the last three."),
             CommandDescription(
                 name: "ceiling",
                 summary: "Runs only the C server, with its files in --directory, until killed."),
@@ -57,20 +73,25 @@ enum BrokerCommand {
                 "dmq-bench broker produce --record-bytes 100 --durability synced", "small records, synced"),
             CommandExample(
                 "dmq-bench broker produce --set dmq.lanes=1", "with a changed setting of dmq server"),
+            CommandExample(
+                "dmq-bench broker keyed --nodes 1 --partitions 1000 --pace rate --repeat 1", "one keyed load"),
         ])
 
     /// - Returns: the program's exit status.
     static func run(_ command: ParsedCommand) throws -> Int32 {
         let options = BrokerOptions(command)
-        if let fault = options.fault { throw BenchmarkError.wrongOptions(fault) }
         let action = Action(command)
+        if let fault = action == .keyed || action == .batchCost ? options.keyedFault : options.fault {
+            throw BenchmarkError.wrongOptions(fault)
+        }
         switch action {
         case .ceiling:
             guard dmq_ceiling_serve(options.suite.directory, options.durability == .synced ? 1 : 0) == 0
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
-            .replicationCost, .replicationLatency, .replicationPartitions, .all:
+            .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,
+            .all:
             try BrokerSuite(options).run(action)
         }
         return 0
@@ -83,8 +104,8 @@ enum BrokerCommand {
                 "batch-bytes", .byteCount, default: "64KiB",
                 summary: "size of a batch; crowd always sends single records"),
             CommandOption(
-                "partitions", .integer(1...256), default: "6",
-                summary: "partitions of the topic, written round-robin"),
+                "partitions", .integer(1...5000), default: "6",
+                summary: "partitions of the topic; more than 256 only for keyed and batch-cost"),
             CommandOption(
                 "durability", .choice(AckDurability.allCases.map(\.rawValue)), default: "page-cache",
                 summary: "whether records are acknowledged when synced or when written"),
@@ -96,10 +117,14 @@ enum BrokerCommand {
             CommandOption(
                 "fetch-bytes", .byteCount, default: "1MiB", summary: "maximum size of a fetch response"),
             CommandOption(
-                "rate", .integer(1...100_000), default: "1000", summary: "latency: records per second"),
+                "rate", .integer(1...100_000), default: "1000",
+                summary: "latency, backfill, keyed: records per second"),
             CommandOption(
                 "duration", .duration, default: "10s",
-                summary: "length of a latency run or of an idle measurement"),
+                summary: "length of a run at a rate, of a keyed run, or of an idle measurement"),
+            CommandOption(
+                "warm-up", .duration, default: "3s",
+                summary: "keyed, batch-cost, backfill: time to write before measuring"),
             CommandOption(
                 "producers", .integer(1...10_000), default: "1000", summary: "crowd: number of producers"),
             CommandOption(
@@ -127,5 +152,5 @@ enum BrokerCommand {
                 summary: "the dmq executable to measure [next to dmq-bench]"),
             CommandOption(
                 "set", .text, placeholder: "KEY=VALUE", repeats: true, summary: "a setting for dmq server"),
-        ] + SuiteOptions.commandOptions
+        ] + KeyedOptions.commandOptions + SuiteOptions.commandOptions
 }

@@ -18,6 +18,8 @@ struct BrokerOptions: Equatable {
     /// Records a second.
     var rate = 1000
     var duration = Duration.seconds(10)
+    /// Before a run with dmq's client is measured.
+    var warmUp = Duration.seconds(3)
     var producerCount = 1000
     var consumerCount = 50
     var requestCount = 300_000
@@ -34,6 +36,7 @@ struct BrokerOptions: Equatable {
     var server = BrokerOptions.neighbour
     /// Settings of the server, `key=value`.
     var settings: [String] = []
+    var keyed = KeyedOptions()
     var suite = SuiteOptions()
 
     init() {}
@@ -59,6 +62,8 @@ struct BrokerOptions: Equatable {
         reader.integer("members", &memberCount)
         reader.integer("groups", &groupCount)
         reader.duration("duration", &duration)
+        reader.duration("warm-up", &warmUp)
+        keyed = KeyedOptions(command)
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         if let path = command.textIfGiven("server") { server = path }
         settings = command.texts("set")
@@ -68,6 +73,7 @@ struct BrokerOptions: Equatable {
     private mutating func becomeSmall() {
         totalByteCount = 2 << 20
         duration = .milliseconds(100)
+        warmUp = .milliseconds(50)
         producerCount = 20
         consumerCount = 4
         requestCount = 500
@@ -85,6 +91,7 @@ struct BrokerOptions: Equatable {
 
     /// What is wrong with the options taken together; nil when nothing is.
     var fault: String? {
+        if partitionCount > 256 { return "--partitions must be at most 256, except for keyed and batch-cost" }
         if batchByteCount < 256 || batchByteCount > 900_000 {
             return "--batch-bytes must be from 256 to 900000"
         }
@@ -98,6 +105,18 @@ struct BrokerOptions: Equatable {
             return "--total-bytes must be at least a batch for each partition"
         }
         return nil
+    }
+
+    /// The same for `keyed` and `batch-cost`, whose batches the client makes.
+    var keyedFault: String? {
+        if !(1...900_000).contains(batchByteCount) { return "--batch-bytes must be from 1 to 900000" }
+        if !(TrafficOptions.leastRecordByteCount...900_000).contains(recordByteCount) {
+            return "--record-bytes must be from \(TrafficOptions.leastRecordByteCount) to 900000"
+        }
+        if duration < .milliseconds(10) || duration > .seconds(3600) {
+            return "--duration must be from 10ms to 1h"
+        }
+        return keyed.pace == .unlimited && keyed.rate != nil ? "--rate contradicts --pace unlimited" : nil
     }
 
     /// Of a batch and of a record in it, at most.
@@ -115,9 +134,18 @@ struct BrokerOptions: Equatable {
     /// Before anything is measured: buffers are there, files are open.
     var warmUpBatchCount: Int { max(1, batchCount / 16 / partitionCount) * partitionCount }
 
-    var durationNanoseconds: UInt64 {
-        let (seconds, attoseconds) = duration.components
-        return UInt64(max(0, seconds)) * 1_000_000_000 + UInt64(max(0, attoseconds)) / 1_000_000_000
+    var durationNanoseconds: UInt64 { TrafficOptions.nanoseconds(duration) }
+
+    /// A run of dmq's client against the broker at `port`.
+    /// - Parameter arguments: further options of the command of this kind.
+    func traffic(_ kind: TrafficKind, port: Int32, _ arguments: [String]) throws -> TrafficOptions {
+        var traffic = try TrafficOptions(
+            kind,
+            arguments: ["--bootstrap", "127.0.0.1:\(port)", "--record-bytes", "\(recordByteCount)"]
+                + arguments)
+        traffic.durationNanoseconds = durationNanoseconds
+        traffic.warmUpNanoseconds = TrafficOptions.nanoseconds(warmUp)
+        return traffic
     }
 
     /// For the report.

@@ -24,6 +24,9 @@ struct BrokerSuite {
         case .replicationCost: return replicationCost(options)
         case .replicationLatency: return [{ ReplicatedRateBenchmark(options, $0) }]
         case .replicationPartitions: return [{ ReplicatedPartitionsBenchmark(options, $0) }]
+        case .keyed: return keyed(options.keyed.points, targets: true)
+        case .batchCost: return keyed(options.keyed.batchCostPoints, targets: false)
+        case .backfill: return [{ BackfillBenchmark(options, $0) }]
         case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
         case .requests, .ceiling: return []
@@ -84,6 +87,11 @@ struct BrokerSuite {
                 return { GroupBenchmark(phase, shape, options, $0, targets: targets ? bound : []) }
             }
         }
+    }
+
+    private func keyed(_ points: [KeyedPoint], targets: Bool) -> [Suite.Maker] {
+        let options = options
+        return points.map { point in { KeyedBenchmark(point, options, $0, hasTargets: targets) } }
     }
 
     /// Three nodes beside one.

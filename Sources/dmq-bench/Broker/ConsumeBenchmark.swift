@@ -33,19 +33,10 @@ final class ConsumeBenchmark: KeptServersBenchmark, Benchmark {
 
     private func measure(_ loaded: LoadedServer?) throws -> Sample {
         guard let loaded else { return Sample() }
-        let perPartition = options.batchCount / options.partitionCount
-        var plan = dmq_fetch_plan(
-            byteCount: UInt64(perPartition * loaded.batchByteCount),
-            maximumByteCount: UInt32(options.fetchByteCount), inFlight: Int32(options.inFlight),
-            batchByteCount: UInt64(loaded.batchByteCount), batchRecordCount: UInt64(loaded.recordsPerBatch))
         return try loaded.sample(
             batchCount: options.batchCount, recordByteCount: options.recordByteCount
         ) { latencies in
-            var answers: UInt64 = 0
-            guard dmq_load_fetch(loaded.load, &plan, &latencies, &answers) == 0 else {
-                throw loaded.failure("fetch")
-            }
-            return Int(answers)
+            Int(try loaded.fetchAll(latencies: &latencies).answerCount)
         }
     }
 }

@@ -5,36 +5,56 @@ import SystemIO
 /// A server with nothing stored yet, and a connection to it with a request prepared for each partition of a
 /// topic.
 final class LoadedServer {
-    let server: TestedServer
-    let load: OpaquePointer
+    private(set) var server: TestedServer
+    /// Nil only after a failed restart.
+    private(set) var load: OpaquePointer?
     let recordsPerBatch: Int
     let batchByteCount: Int
-    private let path: String
+    /// Of the server's files.
+    let path: String
+    private let kind: TestedServerKind
+    private let options: BrokerOptions
+    private let traffic: ProducerTraffic
     private let directory: WorkDirectory
+
+    static let topic = "benchmark"
 
     /// - Parameter recordsPerBatch: of each request.
     init(
         _ kind: TestedServerKind, _ options: BrokerOptions, _ directory: WorkDirectory, recordsPerBatch: Int
     ) throws {
+        self.kind = kind
+        self.options = options
         self.directory = directory
+        self.recordsPerBatch = recordsPerBatch
         path = try directory.makeDirectory(kind == .dmq ? "dmq" : "ceiling")
         server = try TestedServer(kind, options, in: path)
-        if kind == .dmq { try server.makeTopic("benchmark", partitionCount: options.partitionCount) }
-        guard let load = dmq_load_connect(server.port) else {
-            throw BenchmarkError.broker("cannot connect to port \(server.port)")
-        }
-        self.load = load
-        self.recordsPerBatch = recordsPerBatch
-        let traffic = try ProducerTraffic(
+        if kind == .dmq { try server.makeTopic(Self.topic, partitionCount: options.partitionCount) }
+        traffic = try ProducerTraffic(
             valueByteCount: options.recordByteCount, recordsPerBatch: recordsPerBatch, codec: .none,
             count: options.partitionCount, now: Timestamp(SystemClock().wallClockMilliseconds()))
         batchByteCount = traffic.batches[0].count
+        try connect()
+    }
+
+    private func connect() throws {
+        load = dmq_load_connect(server.port)
+        guard load != nil else { throw BenchmarkError.broker("cannot connect to port \(server.port)") }
         for batch in traffic.batches {
             // What is read is counted in batches of this size.
             guard batch.count == batchByteCount,
                 batch.withUnsafeBytes({ dmq_load_add(load, $0.baseAddress, $0.count) }) == 0
             else { throw BenchmarkError.wrongResult("no request for a batch of \(batch.count) bytes") }
         }
+    }
+
+    /// Stops the server in order, and starts it again with its files.
+    func restart() throws {
+        dmq_load_close(load)
+        load = nil
+        try server.stop()
+        server = try TestedServer(kind, options, in: path)
+        try connect()
     }
 
     deinit {
@@ -57,6 +77,22 @@ final class LoadedServer {
     func produce(_ count: Int, inFlight: Int) throws {
         var nothing: [UInt64] = []
         try produce(count, inFlight: inFlight, latencies: &nothing)
+    }
+
+    /// Reads the batches of one run from the beginning of all partitions, or as many as `deadline` allows.
+    /// - Parameter latencies: receives each response's latency in nanoseconds; pass it empty to record none.
+    func fetchAll(until deadline: UInt64 = .max, latencies: inout [UInt64]) throws -> dmq_fetch_outcome {
+        var plan = dmq_fetch_plan(
+            byteCount: UInt64(options.batchCount / options.partitionCount * batchByteCount),
+            maximumByteCount: UInt32(options.fetchByteCount), inFlight: Int32(options.inFlight),
+            batchByteCount: UInt64(batchByteCount), batchRecordCount: UInt64(recordsPerBatch),
+            deadline: deadline)
+        var outcome = dmq_fetch_outcome()
+        let result = latencies.withUnsafeMutableBufferPointer { room in
+            dmq_load_fetch(load, &plan, room.isEmpty ? nil : room.baseAddress, &outcome)
+        }
+        guard result == 0 else { throw failure("fetch") }
+        return outcome
     }
 
     func failure(_ what: String) -> BenchmarkError {

@@ -40,7 +40,7 @@ final class TestedCluster {
                 + options.settings
             let command = [
                 options.server, "server", "--listen", "127.0.0.1:\(port)", "--data-dir",
-                "\(path)/\(index + 1)",
+                Self.dataPath(of: index, in: path),
             ]
             return Node(port: port, command: command + settings.flatMap { ["--set", $0] })
         }
@@ -70,6 +70,10 @@ final class TestedCluster {
 
     /// - Parameter node: counted from 0; its ID is one more.
     func port(of node: Int) -> Int32 { nodes[node].port }
+
+    func dataPath(of node: Int) -> String { Self.dataPath(of: node, in: path) }
+
+    private static func dataPath(of node: Int, in path: String) -> String { "\(path)/\(node + 1)" }
 
     // MARK: Nodes
 

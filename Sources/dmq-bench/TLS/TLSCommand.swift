@@ -69,15 +69,12 @@ struct TLSCommand {
         let topic = isSecure ? "secure" : "plain"
         var arguments = [
             "--bootstrap", isSecure ? server.secureAddress : server.plainAddress, "--topic", topic,
-            "--no-progress", "--broker-pid", "\(server.pid)", "--duration", "\(seconds)s",
+            "--broker-pid", "\(server.pid)", "--duration", "\(seconds)s",
         ]
         if isSecure {
             arguments += ["-X", "security.protocol=SSL", "-X", "ssl.ca.location=\(server.authorityPath)"]
         }
-        guard
-            case .run(let command) = try CommandLineParser(TrafficCommand.description(kind)).parse(arguments)
-        else { return }
-        let result = try await TrafficRun(TrafficOptions(kind, command)).run()
+        let result = try await TrafficRun(TrafficOptions(kind, arguments: arguments)).run()
         guard result.isClean, let flow = result.written ?? result.read else {
             throw BenchmarkError.wrongResult(result.firstError ?? "records were lost")
         }

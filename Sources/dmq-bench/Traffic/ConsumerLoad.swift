@@ -5,14 +5,18 @@ import SystemIO
 
 /// A consumer that reads some partitions, and what it counts.
 final class ConsumerLoad: Sendable {
-    let counters = TrafficCounters()
+    let counters: TrafficCounters
     private let client: Client
     private let consumer: Consumer
     private let timesRecords: Bool
     /// Where it is done, by partition; empty when it reads until it is stopped.
     private let ends: [TopicPartition: Offset]
 
-    init(_ client: Client, _ options: TrafficOptions, ends: [TopicPartition: Offset] = [:]) throws {
+    init(
+        _ client: Client, _ options: TrafficOptions, ends: [TopicPartition: Offset],
+        timeline: TrafficTimeline?
+    ) throws {
+        counters = TrafficCounters(timeline: timeline)
         self.client = client
         consumer = try Consumer(client, options.consumer)
         timesRecords = options.kind != .consume

@@ -13,6 +13,10 @@ final class TrafficCounters: Sendable {
     /// What is from before it is not timed.
     private let begin = Atomic<UInt64>(0)
     private let firstError = Locked<String?>(nil)
+    private let timeline: TrafficTimeline?
+
+    /// - Parameter timeline: also gets every latency.
+    init(timeline: TrafficTimeline? = nil) { self.timeline = timeline }
 
     func count(_ number: Int, byteCount: Int) {
         records.add(number, ordering: .relaxed)
@@ -21,7 +25,9 @@ final class TrafficCounters: Sendable {
 
     func time(from start: UInt64, to end: UInt64) {
         if start < begin.load(ordering: .relaxed) { return }
-        histogram.withLock { $0.record(end > start ? end - start : 0) }
+        let latency = end > start ? end - start : 0
+        histogram.withLock { $0.record(latency) }
+        timeline?.record(latency, due: start)
     }
 
     func fail(_ error: String) {

@@ -75,6 +75,16 @@ struct TrafficOptions: Sendable {
         consumer.prefetchByteCount = Int(min(command.byteCount("prefetch"), 1 << 30))
     }
 
+    /// For benchmarks that start their own broker.
+    /// - Parameter arguments: options of the command of this kind, without `--help`.
+    init(_ kind: TrafficKind, arguments: [String]) throws {
+        let parser = CommandLineParser(TrafficCommand.description(kind))
+        guard case .run(let command) = try parser.parse(arguments + ["--no-progress"]) else {
+            invariantFailed("a benchmark asked for help")
+        }
+        try self.init(kind, command)
+    }
+
     private static func producer(
         _ command: ParsedCommand, _ kind: TrafficKind
     ) throws(CommandLineError) -> ProducerConfiguration {

@@ -20,30 +20,49 @@ final class TrafficRun {
     /// The partitions that are read.
     private var consumed: [TopicPartition] = []
     private let progress: TrafficProgress
+    /// Finds the topic and its offsets.
+    private var setupClient: Client?
+    private let acknowledgements: TrafficTimeline?
+    private let deliveries: TrafficTimeline?
 
-    init(_ options: TrafficOptions) {
+    /// - Parameters:
+    ///   - acknowledgements: gets the latencies and batches of the producers.
+    ///   - deliveries: gets the latencies of the consumers.
+    init(
+        _ options: TrafficOptions, acknowledgements: TrafficTimeline? = nil,
+        deliveries: TrafficTimeline? = nil
+    ) {
         self.options = options
+        self.acknowledgements = acknowledgements
+        self.deliveries = deliveries
         progress = TrafficProgress(isWanted: options.showsProgress)
     }
 
+    /// Warms up, measures and closes.
     func run() async throws -> TrafficResult {
-        let first = try makeClient()
         do {
-            let partitions = try await findTopic(first)
-            if let pid = options.brokerPID { _ = try ProcessorTime.of(pid: pid) }
-            try await openConsumers(partitions, first)
-            try await openProducers()
-            if options.warmUpNanoseconds > 0 {
-                let end = clock.monotonicNanoseconds() + options.warmUpNanoseconds
-                try await write(until: end, limit: .max, "warming up")
-                try await catchUp()
-            }
+            try await warmUp()
             let result = try await measure()
-            await close(first)
+            await close()
             return result
         } catch {
-            await close(first)
+            await close()
             throw error
+        }
+    }
+
+    /// Connects all clients, and writes for the warm-up time. Call `close` afterwards, also if this throws.
+    func warmUp() async throws {
+        let first = try makeClient()
+        setupClient = first
+        let partitions = try await findTopic(first)
+        if let pid = options.brokerPID { _ = try ProcessorTime.of(pid: pid) }
+        try await openConsumers(partitions, first)
+        try await openProducers()
+        if options.warmUpNanoseconds > 0 {
+            let end = clock.monotonicNanoseconds() + options.warmUpNanoseconds
+            try await write(until: end, limit: .max, "warming up")
+            try await catchUp()
         }
     }
 
@@ -51,15 +70,16 @@ final class TrafficRun {
         var configuration = options.access
         configuration.apiMilliseconds = 10_000
         configuration.requestMilliseconds = 10_000
+        configuration.observer = acknowledgements
         return try Client(configuration)
     }
 
-    private func close(_ first: Client) async {
+    func close() async {
         progress.end()
         for consumer in consumers { consumer.stop() }
         for consumer in consumers { await consumer.close() }
         for loaded in producers { await loaded.client.close() }
-        await first.close()
+        await setupClient?.close()
     }
 
     // MARK: Setting up
@@ -90,7 +110,9 @@ final class TrafficRun {
             let client = try makeClient()
             let producer = try Producer(client, options.producer)
             producers.append(
-                LoadedProducer(client: client, producer: producer, counters: TrafficCounters()))
+                LoadedProducer(
+                    client: client, producer: producer, counters: TrafficCounters(timeline: acknowledgements))
+            )
             try await producer.prepare(topic: options.topic)
         }
     }
@@ -110,7 +132,7 @@ final class TrafficRun {
         for place in 0..<options.consumerCount {
             let share = ConsumerLoad.share(of: read, place: place, count: options.consumerCount)
             let consumer = try ConsumerLoad(
-                makeClient(), options, ends: ends.filter { share.contains($0.key) })
+                makeClient(), options, ends: ends.filter { share.contains($0.key) }, timeline: deliveries)
             consumers.append(consumer)
             if options.kind == .consume { continue }
             try await consumer.begin(share, at: .latest)
@@ -136,9 +158,11 @@ final class TrafficRun {
     private var written: [TrafficCounters] { producers.map(\.counters) }
     private var read: [TrafficCounters] { consumers.map(\.counters) }
 
-    private func measure() async throws -> TrafficResult {
+    func measure() async throws -> TrafficResult {
         let start = clock.monotonicNanoseconds()
         for counters in written + read { counters.restart(at: start) }
+        acknowledgements?.restart(at: start)
+        deliveries?.restart(at: start)
         let client = ProcessorTime.ofThisProcess()
         let broker = try options.brokerPID.map { try ProcessorTime.of(pid: $0) }
         var writeEnd = start

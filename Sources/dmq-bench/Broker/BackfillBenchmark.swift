@@ -1,0 +1,105 @@
+import CBaseline
+import LogStorage
+import SystemIO
+internal import TextFormats
+
+/// A producer and a consumer at the end of one topic, with and without a backfill: a consumer that reads
+/// another topic from the disk as fast as it can.
+final class BackfillBenchmark: BrokerBenchmark, Benchmark {
+    /// Has the topic that the backfill reads.
+    private var loaded: LoadedServer?
+
+    private static let latency = Metric.latencies("acknowledged") { $0.operationLatency }
+
+    init(_ options: BrokerOptions, _ directory: WorkDirectory) {
+        var options = options
+        options.durability = .synced
+        super.init(options, directory, targets: [Target(Self.latency[0], .ratioAtMost(3))])
+    }
+
+    var title: String { "broker, \(options.rate) records a second beside a backfill" }
+
+    let baselineName = "alone"
+
+    var settings: [(name: String, value: String)] {
+        options.settingsText + [
+            ("stored", ByteCountText.format(Int64(options.totalByteCount))),
+            ("stored batch", ByteCountText.format(Int64(options.batchByteCount))),
+            ("answer", ByteCountText.format(Int64(options.fetchByteCount))),
+            ("in flight", "\(options.inFlight)"),
+            ("run", DurationText.format(nanoseconds: options.durationNanoseconds)),
+        ]
+    }
+
+    var metrics: [Metric] {
+        Self.latency + [.worstLatency] + Metric.latencies("tail consumer") { $0.deliveryLatency }
+            + [.worstDeliveryLatency, .backfill, .diskReads, .coreShare, .memory]
+    }
+
+    func prepare() throws {
+        let loaded = try LoadedServer(.dmq, options, directory, recordsPerBatch: options.recordsPerBatch)
+        try loaded.produce(options.batchCount, inFlight: 64)
+        self.loaded = loaded
+    }
+
+    func run() throws -> Sample { try measure(hasBackfill: true) }
+
+    func runBaseline() throws -> Sample { try measure(hasBackfill: false) }
+
+    func finish() throws { loaded = nil }
+
+    private func measure(hasBackfill: Bool) throws -> Sample {
+        guard let loaded else { return Sample() }
+        // A broker trusts the batches that it has just written or read, and checks those that it finds.
+        try loaded.restart()
+        let segments = try openSegments(in: loaded.path)
+        try evict(segments)
+        var load = try options.traffic(
+            .endToEnd, port: loaded.server.port,
+            ["--topic", "live", "--partitions", "\(options.partitionCount)"])
+        load.rate = options.rate
+        return try BlockingTraffic.run(load) { traffic in
+            let child = loaded.server.child
+            let readBefore = dmq_child_disk_reads(child)
+            var backfillByteCount: UInt64 = 0
+            var sample = try traffic.measure(.child(child)) {
+                if hasBackfill { backfillByteCount = try backfill(loaded, segments) }
+            }
+            sample.backfillByteCount = backfillByteCount
+            if readBefore >= 0 {
+                sample.diskReadByteCount = UInt64(max(0, dmq_child_disk_reads(child) - readBefore))
+            }
+            sample.residentByteCount = loaded.server.residentByteCount
+            return sample
+        }
+    }
+
+    /// Reads the stored topic again and again for the length of a run, each time from the disk.
+    /// - Returns: the bytes that were read.
+    private func backfill(_ loaded: LoadedServer, _ segments: [any File]) throws -> UInt64 {
+        let deadline = dmq_nanoseconds() + options.durationNanoseconds
+        var byteCount: UInt64 = 0
+        var noLatencies: [UInt64] = []
+        while true {
+            byteCount += try loaded.fetchAll(until: deadline, latencies: &noLatencies).byteCount
+            if dmq_nanoseconds() >= deadline { return byteCount }
+            try evict(segments)
+        }
+    }
+
+    private func openSegments(in path: String) throws -> [any File] {
+        let fileSystem = directory.fileSystem
+        return try (0..<options.partitionCount).flatMap { partition in
+            let log = "\(path)/\(LoadedServer.topic)-\(partition)"
+            return try fileSystem.contents(ofDirectory: log)
+                .filter { $0.name.hasSuffix(".\(LogFileKind.log.rawValue)") }
+                .map { try fileSystem.open("\(log)/\($0.name)", .read) }
+        }
+    }
+
+    private func evict(_ segments: [any File]) throws {
+        for segment in segments {
+            if let error = segment.discardCache(from: 0) { throw error }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+internal import CommandLineKit
+
+/// One load of `dmq-bench broker keyed`.
+struct KeyedPoint: Equatable {
+    var nodeCount: Int
+    var partitionCount: Int
+    /// Records per second; nil for no limit.
+    var rate: Int?
+    /// The producers' limit. A batch always takes one record, however large.
+    var batchByteCount = 16 << 10
+}
+
+/// The options that select the loads of `keyed` and `batch-cost`. Nil means that the option was not given.
+struct KeyedOptions: Equatable {
+    enum Pace: String, CaseIterable { case rate, unlimited }
+
+    var nodeCount: Int?
+    var partitionCount: Int?
+    var pace: Pace?
+    var rate: Int?
+    var batchByteCount: Int?
+    /// The path of another `dmq`, which replaces page-cache durability as the baseline.
+    var baselineServer: String?
+    var isSmoke = false
+
+    static let commandOptions = [
+        CommandOption("nodes", .integer(1...9), summary: "keyed: only this number of nodes [1 and 3]"),
+        CommandOption(
+            "pace", .choice(Pace.allCases.map(\.rawValue)),
+            summary: "keyed: only the runs at a rate, or only those without a limit [both]"),
+        CommandOption(
+            "baseline-server", .text, placeholder: "PATH",
+            summary: "keyed, batch-cost: compare with this dmq, synced, instead of with the page cache"),
+    ]
+
+    init() {}
+
+    init(_ command: ParsedCommand) {
+        nodeCount = command.integerIfGiven("nodes")
+        pace = command.textIfGiven("pace").flatMap(Pace.init)
+        baselineServer = command.textIfGiven("baseline-server")
+        isSmoke = command.flag("smoke")
+        // The defaults of these options are for the other benchmarks.
+        if command.has("partitions") { partitionCount = command.integer("partitions") }
+        if command.has("rate") { rate = command.integer("rate") }
+        if command.has("batch-bytes") { batchByteCount = Int(command.byteCount("batch-bytes")) }
+    }
+
+    /// Every combination of nodes, pace and partitions that the options leave.
+    var points: [KeyedPoint] {
+        let nodeCounts = nodeCount.map { [$0] } ?? [1, 3]
+        let paces = pace.map { [$0] } ?? (rate == nil ? Pace.allCases : [.rate])
+        let partitionCounts = partitionCount.map { [$0] } ?? (isSmoke ? [12] : [6, 100, 1000])
+        return nodeCounts.flatMap { nodes in
+            paces.flatMap { pace in
+                partitionCounts.map { partitions in
+                    var point = KeyedPoint(
+                        nodeCount: nodes, partitionCount: partitions,
+                        rate: pace == .rate ? rate(nodeCount: nodes) : nil)
+                    if let batchByteCount { point.batchByteCount = batchByteCount }
+                    return point
+                }
+            }
+        }
+    }
+
+    /// Batches of one record, and full batches.
+    var batchCostPoints: [KeyedPoint] {
+        let nodes = nodeCount ?? 3
+        return [
+            KeyedPoint(
+                nodeCount: nodes, partitionCount: partitionCount ?? (isSmoke ? 12 : 100),
+                rate: rate(nodeCount: nodes), batchByteCount: 1),
+            KeyedPoint(nodeCount: nodes, partitionCount: partitionCount ?? 6, rate: nil),
+        ]
+    }
+
+    private func rate(nodeCount: Int) -> Int { rate ?? (isSmoke ? 500 : nodeCount == 1 ? 20_000 : 5000) }
+}

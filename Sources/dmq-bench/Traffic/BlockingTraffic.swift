@@ -1,0 +1,66 @@
+import Base
+import SystemIO
+
+/// A `TrafficRun` for the benchmarks of a suite, which block their thread: the servers that they start end
+/// with that thread, so they cannot suspend.
+final class BlockingTraffic: @unchecked Sendable {
+    // @unchecked: `run` is used by one task at a time, while the calling thread waits for that task.
+
+    private let run: TrafficRun
+    private let acknowledgements: TrafficTimeline
+    private let deliveries: TrafficTimeline
+
+    /// Connects the clients and warms up, runs `body`, and closes the clients.
+    static func run(
+        _ options: TrafficOptions, _ body: (BlockingTraffic) throws -> Sample
+    ) throws -> Sample {
+        let traffic = BlockingTraffic(options)
+        defer { try? wait { await traffic.run.close() } }
+        try wait { try await traffic.run.warmUp() }
+        return try body(traffic)
+    }
+
+    private init(_ options: TrafficOptions) {
+        let (duration, clock) = (options.durationNanoseconds, SystemClock())
+        acknowledgements = TrafficTimeline(durationNanoseconds: duration, clock: clock)
+        deliveries = TrafficTimeline(durationNanoseconds: duration, clock: clock)
+        run = TrafficRun(options, acknowledgements: acknowledgements, deliveries: deliveries)
+    }
+
+    /// Measures the traffic, and the CPU time of `brokers`. An operation of the sample is a batch.
+    /// - Parameter meanwhile: runs on the calling thread while records are written.
+    func measure(_ brokers: ProcessorTimeScope, meanwhile: () throws -> Void = {}) throws -> Sample {
+        try Sample.measured(brokers) { sample in
+            let result = try Self.wait(for: { try await self.run.measure() }, meanwhile: meanwhile)
+            guard result.isClean, let written = result.written else {
+                throw BenchmarkError.wrongResult(result.firstError ?? "records were lost")
+            }
+            sample.recordCount = UInt64(written.records)
+            sample.byteCount = UInt64(written.bytes)
+            sample.operationCount = UInt64(acknowledgements.batchCount)
+            sample.operationLatency = result.acknowledgement
+            sample.deliveryLatency = result.wholeWay
+            sample.worstSecond = WorstSecond(
+                latency: acknowledgements.worstLatency, deliveryLatency: deliveries.worstLatency,
+                recordsPerSecond: acknowledgements.worstRecordsPerSecond)
+        }
+    }
+
+    /// Runs `work` in a task and `meanwhile` here. Returns or throws only when both have ended.
+    private static func wait<Value: Sendable>(
+        for work: @escaping @Sendable () async throws -> Value, meanwhile: () throws -> Void = {}
+    ) throws -> Value {
+        let outcome = Locked<Result<Value, any Error>?>(nil)
+        let isDone = Pause()
+        Task.detached {
+            let result = await Task { try await work() }.result
+            outcome.withLock { $0 = result }
+            isDone.end()
+        }
+        let own = Result { try meanwhile() }
+        isDone.wait(nanoseconds: .max)
+        try own.get()
+        guard let result = outcome.withLock({ $0 }) else { invariantFailed("a task ended without a result") }
+        return try result.get()
+    }
+}
