@@ -37,6 +37,8 @@ struct Sample {
     /// From the time when a record was due until a consumer had it.
     var deliveryLatency = LatencyHistogram()
     var worstSecond = WorstSecond()
+    /// The CPU time of dmq's client as the load; nil with another load.
+    var clientSeconds: Double?
     /// Of one node; nil if they were not counted.
     var logChanges: dmq_log_changes?
     /// What a consumer of old records got.
@@ -176,6 +178,11 @@ extension Metric {
         sample.wallNanoseconds == 0
             ? nil
             : 100 * Double(sample.userNanoseconds + sample.systemNanoseconds) / Double(sample.wallNanoseconds)
+    }
+    /// `coreShare` under a name that differs from that of `processorTime`.
+    static let brokerCoreShare = Metric("CPU of the brokers", coreShare.unit, coreShare.value)
+    static let clientCoreShare = Metric("CPU of the load", "% of a core") { sample in
+        sample.clientSeconds.map { 100 * $0 * 1e9 / Double(max(1, sample.wallNanoseconds)) }
     }
     static let delivered = Metric("delivered", "1/s", isBetterHigh: true) {
         perSecond($0.deliveredRecordCount, $0)

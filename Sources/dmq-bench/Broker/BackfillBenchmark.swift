@@ -33,7 +33,7 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
 
     var metrics: [Metric] {
         Self.latency + [.worstLatency] + Metric.latencies("tail consumer") { $0.deliveryLatency }
-            + [.worstDeliveryLatency, .backfill, .diskReads, .coreShare, .memory]
+            + [.worstDeliveryLatency, .backfill, .diskReads, .brokerCoreShare, .clientCoreShare, .memory]
     }
 
     func prepare() throws {

@@ -62,7 +62,7 @@ enum BrokerCommand {
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
                 name: "all",
-                summary: "Runs the benchmarks above with their targets, except requests and the last three."),
+                summary: "Runs the benchmarks from produce to replication, except requests, with targets."),
             CommandDescription(
                 name: "ceiling",
                 summary: "Runs only the C server, with its files in --directory, until killed."),
@@ -74,7 +74,7 @@ enum BrokerCommand {
             CommandExample(
                 "dmq-bench broker produce --set dmq.lanes=1", "with a changed setting of dmq server"),
             CommandExample(
-                "dmq-bench broker keyed --nodes 1 --partitions 1000 --pace rate --repeat 1", "one keyed load"),
+                "dmq-bench broker keyed --nodes 1 --partitions 1000 --pace rate", "one keyed load"),
         ])
 
     /// - Returns: the program's exit status.

@@ -50,7 +50,8 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
 
     var metrics: [Metric] {
         Self.latency + [.worstLatency, .throughput, .records] + (point.rate == nil ? [.worstRecords] : [])
-            + [.processorTime, .timePerBatch, .recordsPerBatch, .coreShare, .memory] + LogUpkeep.metrics
+            + [.processorTime, .timePerBatch, .recordsPerBatch, .brokerCoreShare, .clientCoreShare, .memory]
+            + LogUpkeep.metrics
     }
 
     /// The C program has one disk and a fixed rate.

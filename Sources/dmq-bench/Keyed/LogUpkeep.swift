@@ -10,7 +10,7 @@ enum LogUpkeep {
     /// a size limit would roll them all at once, and never in a short run with many partitions.
     static func settings(partitionCount: Int, runNanoseconds: UInt64) -> [String] {
         let run = max(rollsPerRun, runNanoseconds / 1_000_000)
-        // Below a run's length, segments would roll twice as often: their mean age is half of the limit.
+        // A limit below the length of a run would make each partition roll several times.
         let age = max(UInt64(partitionCount), rollsPerRun) * run / rollsPerRun
         return [
             "log.roll.ms=\(age)", "log.roll.jitter.ms=\(age)", "log.retention.bytes=1",

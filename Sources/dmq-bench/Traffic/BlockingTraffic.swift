@@ -40,6 +40,7 @@ final class BlockingTraffic: @unchecked Sendable {
             sample.operationCount = UInt64(acknowledgements.batchCount)
             sample.operationLatency = result.acknowledgement
             sample.deliveryLatency = result.wholeWay
+            sample.clientSeconds = result.client.total
             sample.worstSecond = WorstSecond(
                 latency: acknowledgements.worstLatency, deliveryLatency: deliveries.worstLatency,
                 recordsPerSecond: acknowledgements.worstRecordsPerSecond)

@@ -1,0 +1,142 @@
+import Base
+import CommandLineKit
+import DMQClient
+import Foundation
+import Testing
+
+@testable import dmq_bench
+
+private func parse(_ arguments: String...) throws -> BrokerOptions {
+    let request = try CommandLineParser(BenchCommand.description).parse(["broker", "keyed"] + arguments)
+    guard case .run(let command) = request else {
+        Issue.record("not a command: \(arguments)")
+        return BrokerOptions()
+    }
+    return BrokerOptions(command)
+}
+
+/// The figures of each result of a smoke run, by name.
+private func smoke(_ arguments: String...) throws -> [[String: NSDictionary]] {
+    let directory = TemporaryDirectory()
+    let run = try Programs.run(
+        Programs.built("dmq-bench"),
+        ["broker"] + arguments + ["--smoke", "--json", "--duration", "300ms", "--directory", directory.path])
+    #expect(run.status == 0, "\(run.errors)")
+    #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).isEmpty)
+    return try run.objects().map { result in
+        let figures = try #require(result["figures"] as? [NSDictionary])
+        return Dictionary(uniqueKeysWithValues: figures.map { ($0["name"] as? String ?? "", $0) })
+    }
+}
+
+/// The medians of dmq and of the baseline.
+private func medians(_ name: String, _ figures: [String: NSDictionary]) throws -> [Double] {
+    try ["median", "baselineMedian"].map { try #require(figures[name]?[$0] as? Double, "\(name)") }
+}
+
+private final class SetClock: TimeSource {
+    let nanoseconds = Locked<UInt64>(0)
+
+    func monotonicNanoseconds() -> UInt64 { nanoseconds.withLock { $0 } }
+    func wallClockMilliseconds() -> Int64 { 0 }
+}
+
+@Suite("dmq-bench broker keyed and backfill")
+struct KeyedBenchTests {
+    @Test("a keyed run at a rate includes rolls and deletions, and stands beside three C programs")
+    func atRate() throws {
+        let figures = try #require(smoke("keyed", "--nodes", "1", "--pace", "rate").first)
+        for name in ["acknowledged p50", "acknowledged p99, worst second", "CPU per batch"] {
+            #expect(try medians(name, figures).allSatisfy { $0 > 0 }, "\(name)")
+            let references = try #require(figures[name]?["references"] as? [String: Double])
+            #expect(references.keys.sorted() == ["C cache", "C journal", "C syncs"])
+            #expect(references.values.allSatisfy { $0 > 0 }, "\(name)")
+        }
+        for name in ["segment rolls", "segment deletions"] {
+            #expect(try medians(name, figures).reduce(0, +) > 0, "\(name)")
+        }
+    }
+
+    @Test("three nodes without a rate limit are compared with another build")
+    func unlimited() throws {
+        let results = try smoke(
+            "keyed", "--nodes", "3", "--pace", "unlimited", "--baseline-server", Programs.built("dmq").path)
+        let figures = try #require(results.first)
+        #expect(try medians("throughput", figures).allSatisfy { $0 > 0 })
+        #expect(figures["records, worst second"] != nil)
+    }
+
+    @Test(
+        "the cost of batches is measured with single records and with larger batches; --set overrides rolls")
+    func batchCost() throws {
+        let results = try smoke(
+            "batch-cost", "--nodes", "1", "--set", "log.roll.ms=3600000", "--set", "log.roll.jitter.ms=0")
+        try #require(results.count == 2)
+        #expect(try medians("records per batch", results[0]) == [1, 1])
+        #expect(try medians("records per batch", results[1]).allSatisfy { $0 > 1 })
+        #expect(try medians("segment rolls", results[0]) == [0, 0])
+    }
+
+    @Test("a backfill runs beside a producer and a tail consumer, and not in the baseline")
+    func backfill() throws {
+        let figures = try #require(smoke("backfill").first)
+        for name in ["acknowledged p50", "tail consumer p50", "tail consumer p99, worst second"] {
+            #expect(try medians(name, figures).allSatisfy { $0 > 0 }, "\(name)")
+        }
+        #expect(figures["backfill"]?["median"] as? Double ?? 0 > 0)
+        #expect(figures["backfill"]?["baselineMedian"] is NSNull)
+    }
+
+    @Test("options select among the twelve keyed loads, and contradictions are refused")
+    func points() throws {
+        let all = try parse().keyed.points
+        #expect(all.count == 12)
+        #expect(all.filter { $0.partitionCount == 1000 }.map(\.rate) == [20_000, nil, 5000, nil])
+        let one = try parse("--nodes", "3", "--partitions", "2000", "--rate", "70", "--batch-bytes", "1")
+        #expect(
+            one.keyed.points == [KeyedPoint(nodeCount: 3, partitionCount: 2000, rate: 70, batchByteCount: 1)])
+        #expect(one.keyedFault == nil && one.fault?.contains("--partitions") == true)
+        #expect(try parse("--pace", "unlimited", "--rate", "70").keyedFault?.contains("--rate") == true)
+        #expect(try parse("--duration", "0s").keyedFault?.contains("--duration") == true)
+        #expect(try parse("--record-bytes", "4").keyedFault?.contains("--record-bytes") == true)
+    }
+
+    @Test("the worst second leaves out the warm-up, and an incomplete last second does not lower throughput")
+    func worstSecond() {
+        let (clock, second) = (SetClock(), UInt64(1_000_000_000))
+        let timeline = TrafficTimeline(durationNanoseconds: 2 * second + second / 2, clock: clock)
+        timeline.restart(at: second)
+        let partition = TopicPartition(topic: "t", partition: 0)
+        for (moment, count, latency) in [(0, 1, 250), (1, 1000, 10), (2, 5, 200), (3, 2, 20)] {
+            let now = UInt64(moment) * second
+            clock.nanoseconds.withLock { $0 = now }
+            timeline.recordsDelivered(to: partition, count: count, byteCount: 0, nanoseconds: 0, error: nil)
+            for _ in 0..<count { timeline.record(UInt64(latency), due: now) }
+        }
+        #expect(timeline.worstLatency == 200)
+        #expect(timeline.worstRecordsPerSecond == 5)
+        #expect(timeline.batchCount == 3)
+    }
+
+    @Test("rolls, deletions and checkpoints are counted by the names that change during a run")
+    func logChanges() throws {
+        let directory = TemporaryDirectory()
+        let files = FileManager.default
+        func create(_ name: String) throws {
+            try Data().write(to: URL(filePath: "\(directory.path)/\(name)"))
+        }
+        func rename(_ name: String, to other: String) throws {
+            try files.moveItem(atPath: "\(directory.path)/\(name)", toPath: "\(directory.path)/\(other)")
+        }
+        try files.createDirectory(atPath: "\(directory.path)/t-0", withIntermediateDirectories: true)
+        try create("t-0/0.log")
+        let sample = try LogUpkeep.counted(in: directory.path, topic: "t", partitionCount: 1) {
+            for name in ["t-0/1.log", "t-0/1.index", "t-0/2.log", "new"] { try create(name) }
+            try rename("t-0/0.log", to: "t-0/0.log.deleted")
+            try files.removeItem(atPath: "\(directory.path)/t-0/0.log.deleted")
+            try rename("new", to: "recovery-point-offset-checkpoint")
+            return Sample()
+        }
+        #expect(LogUpkeep.metrics.map { $0.value(sample) } == [2, 1, 1])
+    }
+}
