@@ -13,6 +13,7 @@
 
 int fallocate(int descriptor, int mode, off_t offset, off_t length);
 int sync_file_range(int descriptor, off_t offset, off_t length, unsigned int flags);
+ssize_t preadv2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 ssize_t pwritev2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 int accept4(int descriptor, struct sockaddr *address, socklen_t *length, int flags);
 int malloc_trim(size_t padding);

@@ -17,10 +17,14 @@ struct BatchScanner {
     private var windowByteCount = 0
     /// The size of the batch that ends at `position`.
     private var lastBatchByteCount = 0
+    private let startPosition: Int64
+    /// Set if the scan throws `notInMemory` instead of waiting for the disk.
+    var cacheCheck: (segment: LogSegment, access: DiskAccess)?
 
     init(file: any File, from position: Int64, to endPosition: Int64, buffer: IOBuffer) {
         self.file = file
         self.position = position
+        startPosition = position
         self.endPosition = endPosition
         self.buffer = buffer
     }
@@ -64,6 +68,13 @@ struct BatchScanner {
         // A batch larger than the window is probably followed by another large one: read only its header.
         let wanted = lastBatchByteCount < buffer.byteCount ? buffer.byteCount : RecordBatchHeader.byteCount
         let byteCount = Int(min(Int64(min(wanted, buffer.byteCount)), endPosition - position))
+        if let (segment, access) = cacheCheck {
+            // The scan begins again after each load, so a long one doubles its loads.
+            let ahead = max(position - startPosition, Int64(ReadBudget.smallestLoadByteCount))
+            try segment.requireRecords(
+                position..<position + Int64(byteCount), loadingUpTo: min(position + ahead, endPosition),
+                access)
+        }
         do {
             windowByteCount = try file.read(into: buffer, 0..<byteCount, at: position)
         } catch {

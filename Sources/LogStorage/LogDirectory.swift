@@ -16,6 +16,8 @@ public final class LogDirectory: @unchecked Sendable {
     public let reserveByteCount: Int64
     /// A pool of files of deleted segments. New segments reuse them instead of creating files.
     public let recycledFiles: RecycledFiles
+    /// Limits reads of uncached records while the directory takes appends.
+    public let readBudget = ReadBudget()
 
     /// How much free space the volume has.
     private enum Room {
@@ -117,6 +119,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// Throws if the directory is offline or has too little free space for appends.
     /// - Parameter usesReserve: see `LogConfiguration.usesReserve`.
     func checkAcceptsAppends(usingReserve usesReserve: Bool) throws(LogError) {
+        readBudget.noteAppend()
         guard isTroubled.load(ordering: .acquiring) else { return }
         let (failure, room) = state.withLock { ($0.failure, $0.room) }
         if let failure {

@@ -43,6 +43,8 @@ public enum LogError: Error, Sendable {
     case stateFile(StateFileError)
     /// The log was closed or deleted.
     case closed(path: String)
+    /// A read with `DiskAccess.memoryOnly` needs the disk. Repeat it after the `DiskRead`.
+    case notInMemory(DiskRead)
 }
 
 extension LogError {
@@ -97,6 +99,7 @@ extension LogError: CustomStringConvertible {
             return "\(path) is damaged at byte \(position): \(reason); dmq-dump-log --verify shows the extent"
         case .stateFile(let error): return "\(error)"
         case .closed(let path): return "the log \(path) is closed"
+        case .notInMemory(let read): return "the records are not yet loaded from \(read.directory.path)"
         }
     }
 }

@@ -18,11 +18,12 @@ extension LogSegment {
     ///   - end: the position and offset at which the segment's written batches end.
     /// - Returns: the first fault before `limit`.
     func findFault(
-        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), buffer: IOBuffer
+        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), buffer: IOBuffer,
+        _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
-        let start = try offsetIndex().floor(offset: offset - 1)?.position ?? 0
+        let start = try offsetIndex(near: offset, access).floor(offset: offset - 1)?.position ?? 0
         let limit = min(limit, uncheckedBytes.upperBound)
-        var scanner = try scanner(from: start, to: end.position, buffer: buffer)
+        var scanner = try scanner(from: start, to: end.position, buffer: buffer, access)
         var order = OffsetOrder(from: baseOffset, to: end.offset)
         while scanner.position < limit || (scanner.position == limit && order.needsNextBatch) {
             let position = scanner.position

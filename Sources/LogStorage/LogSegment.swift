@@ -30,6 +30,8 @@ final class LogSegment {
     var firstDamagedOffset: Offset?
     /// The byte range whose batch offsets must be checked before a read returns them; see `findFault`.
     var uncheckedBytes: Range<Int64> = 0..<0
+    /// What is known to be in memory, for reads that must not wait for the disk.
+    var cache = SegmentCache()
 
     var byteCountSinceIndexEntry = 0
     /// The largest timestamp of the segment's batches. In a sealed segment it is nil until first needed.
@@ -151,24 +153,27 @@ final class LogSegment {
 
     /// Opens the indexes of a sealed segment, and rebuilds them from the batches if they are missing or
     /// damaged.
-    private func openSealedIndexes() throws(LogError) {
+    /// - Parameter beforeRebuild: may throw to postpone a rebuild, which reads the whole segment.
+    func openSealedIndexes(beforeRebuild: () throws(LogError) -> Void = {}) throws(LogError) {
+        var defect: String?
         do throws(IOError) {
             let offsets = try OffsetIndex.openSealed(
                 at: place.filePath(.offsetIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
             let times = try TimeIndex.openSealed(
                 at: place.filePath(.timeIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
-            let defect = offsets.damage(logByteCount: byteCount) ?? times.damage()
-            if let defect {
-                place.directory.logger.log(
-                    .warn, "index damaged, rebuilt",
-                    [LogField("path", filePath), LogField("reason", defect)])
-            } else {
+            defect = offsets.damage(logByteCount: byteCount) ?? times.damage()
+            if defect == nil {
                 openedOffsetIndex = offsets
                 openedTimeIndex = times
                 return
             }
         } catch {
             guard error.errno == .noSuchFile else { throw LogError(reading: error) }
+        }
+        try beforeRebuild()
+        if let defect {
+            place.directory.logger.log(
+                .warn, "index damaged, rebuilt", [LogField("path", filePath), LogField("reason", defect)])
         }
         try remakeIndexes()
     }

@@ -12,6 +12,8 @@ public struct LogSlice: Sendable {
     public let firstOffset: Offset
     /// The offset after the last batch, where the next read continues.
     public let nextOffset: Offset
+    /// Whether the batches were loaded from the disk and more follow; see `PartitionLog.continueBackfill`.
+    public var isBackfill = false
 }
 
 /// The offset up to which a read may return records.

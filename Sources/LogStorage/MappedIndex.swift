@@ -138,6 +138,9 @@ struct MappedIndex {
         return region
     }
 
+    /// Whether all entries are in the page cache.
+    var isCached: Bool { region?.isCached(byteCount: byteCount) ?? true }
+
     /// Binary search for the last entry that satisfies `isAtMost`, which must hold for a prefix; nil if none.
     /// - Parameters:
     ///   - stride: the entry size, passed again so that the compiler sees a constant.

@@ -107,6 +107,8 @@ public final class OffsetIndex {
     /// The path of the index file.
     public var path: String { core.path }
     public var entryCount: Int { core.entryCount }
+    /// Whether all entries are in the page cache.
+    var isCached: Bool { core.isCached }
     /// The total size of the entries in bytes. The file is longer than this until `seal` trims it.
     public var byteCount: Int { core.byteCount }
     /// Whether the index has reached `maximumByteCount`, so that the segment must be rolled.

@@ -11,9 +11,9 @@ extension PartitionLog {
     ///
     /// - Parameter limit: how far the reader may see.
     /// - Throws: `offsetOutOfRange` below the log start or above the log end; `corrupt` where the log is
-    ///   damaged.
+    ///   damaged; `notInMemory` if `access` forbids waiting, and the search or the slice needs the disk.
     public func read(
-        from offset: Offset, maximumByteCount: Int, limit: ReadLimit
+        from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess = .blocking
     ) throws(LogError) -> LogReadResult {
         try checkUsable()
         guard offset >= logStartOffset, offset <= logEndOffset else {
@@ -22,7 +22,7 @@ extension PartitionLog {
         let upperBound = upperBound(limit)
         let slice = try slice(
             from: offset, to: min(upperBound, cutTarget ?? upperBound), maximumByteCount: maximumByteCount,
-            passesEmptyBatch: limit != .logEnd)
+            passesEmptyBatch: limit != .logEnd, access)
         return LogReadResult(
             slice: slice, logStartOffset: logStartOffset, highWatermark: highWatermark,
             lastStableOffset: lastStableOffset, logEndOffset: logEndOffset)
@@ -46,14 +46,19 @@ extension PartitionLog {
     ///   segment, continues in the next segment. librdkafka concludes from a response without records that
     ///   its fetch size is too small, and gives up after a few of them.
     private func slice(
-        from offset: Offset, to upperBound: Offset, maximumByteCount: Int, passesEmptyBatch: Bool
+        from offset: Offset, to upperBound: Offset, maximumByteCount: Int, passesEmptyBatch: Bool,
+        _ access: DiskAccess
     ) throws(LogError) -> LogSlice? {
         guard offset < upperBound, var index = segments.floorIndex(offset) else { return nil }
         while index < segments.count {
             let segment = segments[index]
             guard segment.baseOffset < upperBound else { return nil }
-            let end = try endPosition(inSegment: index, upperBound: upperBound)
-            if let start = try locate(offset, in: segment, endPosition: end) {
+            try segment.beginRead(access)
+            if !access.isBlocking && index == segments.count - 1 {
+                segment.cache.noteEnd(position: commit.pendingPosition, offset: writtenEndOffset, access)
+            }
+            let end = try endPosition(inSegment: index, upperBound: upperBound, access)
+            if let start = try locate(offset, in: segment, endPosition: end, access) {
                 if passesEmptyBatch, end - start.position == Int64(RecordBatchHeader.byteCount),
                     index + 1 < segments.count, segments[index + 1].baseOffset < upperBound
                 {
@@ -61,10 +66,11 @@ extension PartitionLog {
                     continue
                 }
                 return try slice(
-                    ofSegment: index, from: offset, start, end: end, maximumByteCount: maximumByteCount)
+                    ofSegment: index, from: offset, start, end: end, maximumByteCount: maximumByteCount,
+                    access)
             }
             // No batch was found. Check whether that is because a damaged header has too low a base offset.
-            if let fault = try fault(inSegment: index, from: offset, upTo: end) {
+            if let fault = try fault(inSegment: index, from: offset, upTo: end, access) {
                 throw fault.error(path: segment.filePath)
             }
             if let damage = segment.damage {
@@ -77,7 +83,9 @@ extension PartitionLog {
     }
 
     /// The position in a segment at which a read up to `upperBound` must end.
-    private func endPosition(inSegment index: Int, upperBound: Offset) throws(LogError) -> Int64 {
+    private func endPosition(inSegment index: Int, upperBound: Offset, _ access: DiskAccess) throws(LogError)
+        -> Int64
+    {
         let segment = segments[index]
         let isActive = index == segments.count - 1
         let writtenEnd = writtenEnd(of: segment)
@@ -86,7 +94,7 @@ extension PartitionLog {
         }
         // The high watermark or last stable offset is inside this segment: end before the batch that holds
         // it.
-        guard let bound = try locate(upperBound, in: segment, endPosition: writtenEnd) else {
+        guard let bound = try locate(upperBound, in: segment, endPosition: writtenEnd, access) else {
             return writtenEnd
         }
         return bound.position
@@ -101,7 +109,10 @@ extension PartitionLog {
 
     /// The first batch of the segment whose last offset is at least `offset`; nil if there is none before
     /// `endPosition`.
-    func locate(_ offset: Offset, in segment: LogSegment, endPosition: Int64) throws(LogError)
+    func locate(
+        _ offset: Offset, in segment: LogSegment, endPosition: Int64, _ access: DiskAccess = .blocking
+    )
+        throws(LogError)
         -> LocatedBatch?
     {
         if let position = readPositions.position(of: offset, inSegment: segment.baseOffset),
@@ -109,8 +120,8 @@ extension PartitionLog {
         {
             return LocatedBatch(position: position, baseOffset: offset, header: nil)
         }
-        let floor = try segment.offsetIndex().floor(offset: offset)?.position ?? 0
-        var scanner = try segment.scanner(from: floor, to: endPosition, buffer: lane.scanBuffer)
+        let floor = try segment.offsetIndex(near: offset, access).floor(offset: offset)?.position ?? 0
+        var scanner = try segment.scanner(from: floor, to: endPosition, buffer: lane.scanBuffer, access)
         while true {
             let position = scanner.position
             guard let header = try scanner.next() else { return nil }
@@ -121,53 +132,72 @@ extension PartitionLog {
     }
 
     private func slice(
-        ofSegment index: Int, from offset: Offset, _ start: LocatedBatch, end: Int64, maximumByteCount: Int
+        ofSegment index: Int, from offset: Offset, _ start: LocatedBatch, end: Int64, maximumByteCount: Int,
+        _ access: DiskAccess
     ) throws(LogError) -> LogSlice {
         let segment = segments[index]
         segment.wasRead = true
+        let isLoaded = !access.isBlocking && segment.cache.backfill?.contains(start.position) == true
+        let byteCount = isLoaded ? min(maximumByteCount, backfillByteCount(access)) : maximumByteCount
+        let target = start.position + Int64(max(byteCount, 0))
+        // One probe covers the slice and the scans for its end, unless the first batch exceeds the limit.
+        let margin = Int64(2 * ScanContext.bufferByteCount)
+        let loadEnd = min(target, start.position + Int64(ReadBudget.largestSliceByteCount))
+        try segment.requireRecords(
+            start.position..<min(target + margin, end), loadingUpTo: min(loadEnd + margin, end), access)
         let (position, nextOffset) = try boundary(
-            inSegment: index, from: start, notAbove: start.position + Int64(max(maximumByteCount, 0)),
-            end: end)
+            inSegment: index, from: start, notAbove: target, end: end, access)
+        if position > target { try segment.requireRecords(start.position..<position, access) }
         if segment.uncheckedBytes.overlaps(start.position..<position),
-            let fault = try fault(inSegment: index, from: offset, upTo: position)
+            let fault = try fault(inSegment: index, from: offset, upTo: position, access)
         {
             guard fault.position > start.position else { throw fault.error(path: segment.filePath) }
             // Return the intact batches before the fault.
             return try slice(
-                ofSegment: index, from: offset, start, end: fault.position, maximumByteCount: maximumByteCount
-            )
+                ofSegment: index, from: offset, start, end: fault.position,
+                maximumByteCount: maximumByteCount,
+                access)
         }
         readPositions.note(
             nextOffset, position: position, inSegment: segment.baseOffset, after: start.baseOffset)
         return LogSlice(
             file: try segment.fileForReading(), position: start.position,
-            byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset)
+            byteCount: Int(position - start.position), firstOffset: start.baseOffset, nextOffset: nextOffset,
+            isBackfill: isLoaded && position < end)
+    }
+
+    /// The size limit for a slice of records that were loaded from the disk.
+    private func backfillByteCount(_ access: DiskAccess) -> Int {
+        min(directory.readBudget.responseByteCount(now: access.now), ReadBudget.largestSliceByteCount)
     }
 
     /// Checks the batch headers that a read from `offset` up to the file position `limit` passes. Returns the
     /// first damaged one, or nil.
     private func fault(
-        inSegment index: Int, from offset: Offset, upTo limit: Int64
+        inSegment index: Int, from offset: Offset, upTo limit: Int64, _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
         let segment = segments[index]
         let endOffset = index == segments.count - 1 ? writtenEndOffset : segments[index + 1].baseOffset
         return try segment.findFault(
-            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer)
+            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer,
+            access)
     }
 
     /// Finds where a read ends: the last batch boundary at or below the file position `target`, and the
     /// offset of the batch that begins there. The read includes at least one batch, even if that batch
     /// exceeds `target`.
     private func boundary(
-        inSegment index: Int, from start: LocatedBatch, notAbove target: Int64, end: Int64
+        inSegment index: Int, from start: LocatedBatch, notAbove target: Int64, end: Int64,
+        _ access: DiskAccess
     ) throws(LogError) -> (position: Int64, nextOffset: Offset) {
         let segment = segments[index]
         // Everything fits. At the end of a segment or of the log, the next offset is known without a scan.
         if target >= end, let nextOffset = offsetAfter(end, inSegment: index) { return (end, nextOffset) }
         // Scan from the last index entry before `target`. If that entry's batch does not fit, end before it.
-        let entry = try segment.offsetIndex().floor(position: min(target, end - 1))
+        let entry = try segment.offsetIndex(near: start.baseOffset, access).floor(
+            position: min(target, end - 1))
         var boundary = max(start.position, entry?.position ?? 0)
-        var scanner = try segment.scanner(from: boundary, to: end, buffer: lane.scanBuffer)
+        var scanner = try segment.scanner(from: boundary, to: end, buffer: lane.scanBuffer, access)
         var nextOffset = start.baseOffset
         var isFirst = true
         while true {
@@ -193,13 +223,14 @@ extension PartitionLog {
 
     /// The aborted transactions that a `read_committed` reader of `[offset, upperBound)` has to leave out.
     public func abortedTransactions(
-        from offset: Offset, upTo upperBound: Offset
+        from offset: Offset, upTo upperBound: Offset, access: DiskAccess = .blocking
     ) throws(LogError) -> [AbortedTransaction] {
         try checkUsable()
         var found: [AbortedTransaction] = []
         guard var index = segments.floorIndex(offset) else { return found }
         do {
             while index < segments.count {
+                try requireTransactions(ofSegment: index, access)
                 let isComplete = try segments[index].transactionIndex.collect(
                     from: offset, upTo: upperBound, into: &found)
                 if isComplete { break }
@@ -215,10 +246,12 @@ extension PartitionLog {
 
     /// The first offset whose record has a timestamp of at least `timestamp`, with that timestamp; nil when
     /// there is none below `limit`.
-    public func offset(forTimestamp timestamp: Timestamp, limit: ReadLimit) throws(LogError)
+    public func offset(forTimestamp timestamp: Timestamp, limit: ReadLimit, access: DiskAccess = .blocking)
+        throws(LogError)
         -> TimestampOffset?
     {
         try checkUsable()
+        try requireTimestamps(access)
         let upperBound = upperBound(limit)
         do {
             for segment in segments.all where segment.byteCount > 0 {
@@ -226,7 +259,9 @@ extension PartitionLog {
                 guard let largest = try segment.largestTimestamp(), largest.timestamp >= timestamp else {
                     continue
                 }
-                if let found = try search(segment, for: timestamp), found.offset < upperBound { return found }
+                if let found = try search(segment, for: timestamp, access), found.offset < upperBound {
+                    return found
+                }
             }
             return nil
         } catch {
@@ -234,21 +269,25 @@ extension PartitionLog {
         }
     }
 
-    private func search(_ segment: LogSegment, for timestamp: Timestamp) throws -> TimestampOffset? {
+    private func search(_ segment: LogSegment, for timestamp: Timestamp, _ access: DiskAccess) throws
+        -> TimestampOffset?
+    {
+        try segment.beginRead(access)
         // Start at the last time index entry below `timestamp`: all batches before it have smaller
         // timestamps.
         let from =
-            try segment.timeIndex().floor(timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
+            try segment.timeIndex(access).floor(
+                timestamp: Timestamp(timestamp.rawValue.subtractingSaturated(1)))?
             .offset
             ?? segment.baseOffset
-        let position = try segment.offsetIndex().floor(offset: from)?.position ?? 0
+        let position = try segment.offsetIndex(near: from, access).floor(offset: from)?.position ?? 0
         var scanner = try segment.scanner(
-            from: position, to: writtenEnd(of: segment), buffer: lane.scanBuffer)
+            from: position, to: writtenEnd(of: segment), buffer: lane.scanBuffer, access)
         while true {
             let position = scanner.position
             guard let header = try scanner.next() else { return nil }
             guard header.maxTimestamp >= timestamp, header.lastOffset >= logStartOffset else { continue }
-            let batch = try loadBatch(header, at: position, of: try segment.file())
+            let batch = try loadBatch(header, at: position, of: segment, access)
             do {
                 if let found = try firstRecord(of: batch, header, atOrAfter: timestamp) { return found }
             } catch let error as RecordBatchError {
@@ -259,8 +298,11 @@ extension PartitionLog {
 
     /// The largest timestamp below `limit` and the first offset that has it (ListOffsets' max-timestamp,
     /// KIP-734).
-    public func offsetOfMaximumTimestamp(limit: ReadLimit) throws(LogError) -> TimestampOffset? {
+    public func offsetOfMaximumTimestamp(limit: ReadLimit, access: DiskAccess = .blocking) throws(LogError)
+        -> TimestampOffset?
+    {
         try checkUsable()
+        try requireTimestamps(access)
         let upperBound = upperBound(limit)
         do {
             var best: (segment: LogSegment, largest: TimestampOffset)?
@@ -269,7 +311,7 @@ extension PartitionLog {
                 guard
                     let largest = end <= upperBound
                         ? try segment.largestTimestamp()
-                        : try largestTimestamp(of: segment, below: upperBound)
+                        : try largestTimestamp(of: segment, below: upperBound, access)
                 else { continue }
                 if best.map({ largest.timestamp > $0.largest.timestamp }) ?? true {
                     best = (segment, largest)
@@ -278,7 +320,7 @@ extension PartitionLog {
             guard let best else { return nil }
             // `best` has the last offset of a batch. Search for the record in that batch that has the
             // timestamp.
-            return try search(best.segment, for: best.largest.timestamp) ?? best.largest
+            return try search(best.segment, for: best.largest.timestamp, access) ?? best.largest
         } catch {
             throw LogError(reading: error)
         }
@@ -286,13 +328,15 @@ extension PartitionLog {
 
     /// The largest timestamp among the segment's batches below `upperBound`, with its offset.
     private func largestTimestamp(
-        of segment: LogSegment, below upperBound: Offset
+        of segment: LogSegment, below upperBound: Offset, _ access: DiskAccess
     ) throws -> TimestampOffset? {
-        var largest = try segment.timeIndex().floor(offset: upperBound - 1)
+        try segment.beginRead(access)
+        var largest = try segment.timeIndex(access).floor(offset: upperBound - 1)
         // The time index is sparse, so scan the batches after the entry.
-        let from = try segment.offsetIndex().floor(offset: largest?.offset ?? segment.baseOffset)
+        let offset = largest?.offset ?? segment.baseOffset
+        let from = try segment.offsetIndex(near: offset, access).floor(offset: offset)
         var scanner = try segment.scanner(
-            from: from?.position ?? 0, to: writtenEnd(of: segment), buffer: lane.scanBuffer)
+            from: from?.position ?? 0, to: writtenEnd(of: segment), buffer: lane.scanBuffer, access)
         while let header = try scanner.next(), header.baseOffset < upperBound {
             guard header.maxTimestamp > largest?.timestamp ?? .none else { continue }
             largest = TimestampOffset(timestamp: header.maxTimestamp, offset: header.lastOffset)
@@ -301,9 +345,13 @@ extension PartitionLog {
     }
 
     /// Reads one whole batch into a new buffer and validates it.
-    func loadBatch(_ header: RecordBatchHeader, at position: Int64, of file: any File) throws(LogError)
+    func loadBatch(
+        _ header: RecordBatchHeader, at position: Int64, of segment: LogSegment, _ access: DiskAccess
+    ) throws(LogError)
         -> IOBuffer
     {
+        try segment.requireRecords(position..<position + Int64(header.byteCount), access)
+        let file = try segment.fileForReading()
         let buffer = IOBuffer(byteCount: header.byteCount)
         do {
             let byteCount = try file.read(into: buffer, 0..<header.byteCount, at: position)

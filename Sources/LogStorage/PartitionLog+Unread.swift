@@ -37,7 +37,7 @@ extension PartitionLog {
     /// scanned, and each offset after them counts as one record.
     /// - Parameter known: `first` of an earlier result for the same offset, which saves the search.
     public func unreadRecords(
-        from offset: Offset, known: UnreadRecords.RecordPlace? = nil
+        from offset: Offset, known: UnreadRecords.RecordPlace? = nil, access: DiskAccess = .blocking
     ) throws(LogError) -> UnreadRecords {
         try checkUsable()
         let end = min(lastStableOffset, writtenEndOffset)
@@ -51,7 +51,8 @@ extension PartitionLog {
         if !hasGaps, let known, known.offset >= start, known.offset < end {
             return UnreadRecords(count: end - known.offset, first: known)
         }
-        var search = UnreadSearch(start: start, end: end, hasGaps: hasGaps, headersLeft: Self.headerLimit)
+        var search = UnreadSearch(
+            start: start, end: end, hasGaps: hasGaps, access: access, headersLeft: Self.headerLimit)
         while index < segments.count, segments[index].baseOffset < end {
             if try look(in: segments[index], &search) { break }
             index += 1
@@ -63,6 +64,7 @@ extension PartitionLog {
         let start: Offset
         let end: Offset
         let hasGaps: Bool
+        let access: DiskAccess
         var headersLeft: Int
         var count: Int64 = 0
         var first: UnreadRecords.RecordPlace?
@@ -73,10 +75,13 @@ extension PartitionLog {
     /// Counts the unread records in one segment.
     /// - Returns: whether the search is complete.
     private func look(in segment: LogSegment, _ search: inout UnreadSearch) throws(LogError) -> Bool {
-        let writtenEnd = writtenEnd(of: segment)
-        guard let first = try locate(search.start, in: segment, endPosition: writtenEnd) else { return false }
-        let file = try segment.fileForReading()
-        var scanner = BatchScanner(file: file, from: first.position, to: writtenEnd, buffer: lane.scanBuffer)
+        let (writtenEnd, access) = (writtenEnd(of: segment), search.access)
+        try segment.beginRead(access)
+        guard let first = try locate(search.start, in: segment, endPosition: writtenEnd, access) else {
+            return false
+        }
+        var scanner = try segment.scanner(
+            from: first.position, to: writtenEnd, buffer: lane.scanBuffer, access)
         while true {
             let position = scanner.position
             guard let header = try scanner.next(), header.baseOffset < search.end else { return false }
@@ -84,7 +89,7 @@ extension PartitionLog {
                 if header.baseOffset >= search.start && !header.attributes.hasDeleteHorizon {
                     search.countBatch(header)
                 } else {
-                    try countRecords(of: header, at: position, of: file, &search)
+                    try countRecords(of: header, at: position, of: segment, &search)
                 }
             }
             search.headersLeft -= 1
@@ -103,7 +108,8 @@ extension PartitionLog {
         if header.recordCount == 0 || header.attributes.isControl { return true }
         guard header.attributes.isTransactional else { return false }
         if search.aborted == nil {
-            search.aborted = try abortedTransactions(from: search.start, upTo: search.end)
+            search.aborted = try abortedTransactions(
+                from: search.start, upTo: search.end, access: search.access)
         }
         return search.aborted?.contains {
             $0.producerID == header.producerID && $0.firstOffset <= header.baseOffset
@@ -114,9 +120,9 @@ extension PartitionLog {
     /// Counts the unread records of a batch one by one. Needed if the consumer has read part of the batch, or
     /// if its header lacks the first record's timestamp.
     private func countRecords(
-        of header: RecordBatchHeader, at position: Int64, of file: any File, _ search: inout UnreadSearch
+        of header: RecordBatchHeader, at position: Int64, of segment: LogSegment, _ search: inout UnreadSearch
     ) throws(LogError) {
-        let batch = try loadBatch(header, at: position, of: file)
+        let batch = try loadBatch(header, at: position, of: segment, search.access)
         do throws(RecordBatchError) {
             var cursor = try RecordCursor(
                 batch.bytes, header: header, decompressor: lane.scanContext.decompressor)
@@ -128,7 +134,7 @@ extension PartitionLog {
                 }
             }
         } catch {
-            throw .corrupt(path: file.path, position: position, reason: "\(error)")
+            throw .corrupt(path: segment.filePath, position: position, reason: "\(error)")
         }
     }
 }

@@ -189,6 +189,15 @@ public final class TransactionIndex {
         return result
     }
 
+    /// Whether the file was opened, and all its entries are in memory.
+    var isCached: Bool {
+        switch state {
+        case .unopened: false
+        case .absent, .appending: true
+        case .sealed(let core): core.isCached
+        }
+    }
+
     /// Number of entries.
     public func entryCount() throws(IOError) -> Int {
         try load()

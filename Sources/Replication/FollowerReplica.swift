@@ -105,10 +105,10 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     // MARK: Consumers
 
     public func read(
-        from offset: Offset, maximumByteCount: Int, limit: ReadLimit
+        from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess = .blocking
     ) throws(ReplicaError) -> LogReadResult {
         if hasEnded { throw .notLeader(partition) }
-        return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit)
+        return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit, access: access)
     }
 
     public func wait(_ waiter: any FetchWaiter, part: Int, limit: ReadLimit) {

@@ -177,10 +177,10 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
 
     /// Finds the records from `offset` on, without touching them.
     public func read(
-        from offset: Offset, maximumByteCount: Int, limit: ReadLimit
+        from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess = .blocking
     ) throws(ReplicaError) -> LogReadResult {
         if let endReason { throw endReason }
-        return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit)
+        return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit, access: access)
     }
 
     /// `waiter` is told once: when there may be more to read, the log start or the metadata of the partition

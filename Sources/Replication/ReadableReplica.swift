@@ -14,7 +14,7 @@ public protocol ReadableReplica: AnyObject {
 
     /// Finds the records from `offset` on, without touching them.
     func read(
-        from offset: Offset, maximumByteCount: Int, limit: ReadLimit
+        from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess
     ) throws(ReplicaError) -> LogReadResult
 
     /// `waiter` is told once, when there may be more to read, or the replica has another role or leader.
@@ -43,10 +43,11 @@ extension ReadableReplica {
 
     /// Reads the log, whatever the role.
     func readLog(
-        from offset: Offset, maximumByteCount: Int, limit: ReadLimit
+        from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess
     ) throws(ReplicaError) -> LogReadResult {
         do {
-            return try log.read(from: offset, maximumByteCount: maximumByteCount, limit: limit)
+            return try log.read(
+                from: offset, maximumByteCount: maximumByteCount, limit: limit, access: access)
         } catch {
             throw .log(partition, error)
         }

@@ -111,6 +111,10 @@ public protocol File: AnyObject, Sendable {
 
     func advise(_ advice: AccessAdvice, _ range: Range<Int64>)
 
+    /// Whether the page cache has all of `range`, so that a read does not wait for the disk. True if that
+    /// cannot be found out.
+    func isCached(_ range: Range<Int64>) -> Bool
+
     /// Writes modified pages back, then drops the page cache from `position` on, so that reads show what the
     /// disk has. Linux keeps the pages of a failed write-back and marks them clean: they stay readable, but
     /// no later sync writes them. Makes nothing durable. The file must not be mapped.
@@ -143,6 +147,28 @@ extension File {
         }
     }
 
+    /// Reads exactly `range` into the page cache, and waits for it.
+    /// - Returns: false if it is not all cached afterwards, because memory is short or the file ends earlier.
+    public func loadIntoCache(_ range: Range<Int64>) throws(IOError) -> Bool {
+        if range.isEmpty { return true }
+        // Unlike a read, the advice copies nothing and starts no further read-ahead. The kernel may shorten
+        // it to the device's read-ahead size, so it is given in steps.
+        for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.bytesPerAdvice) {
+            advise(.willNeed, start..<min(start + Int64(Self.bytesPerAdvice), range.upperBound))
+        }
+        let byte = IOBuffer(byteCount: 1)
+        _ = try read(into: byte, 0..<1, at: range.upperBound - 1)
+        if isCached(range) { return true }
+        // An earlier page is still in flight or has failed, or the advice was ignored.
+        let buffer = IOBuffer(byteCount: min(range.count, Self.bytesPerAdvice))
+        for start in stride(from: range.lowerBound, to: range.upperBound, by: buffer.byteCount) {
+            _ = try read(into: buffer, 0..<min(buffer.byteCount, Int(range.upperBound - start)), at: start)
+        }
+        return isCached(range)
+    }
+
+    /// The default read-ahead size of Linux.
+    private static var bytesPerAdvice: Int { 128 << 10 }
     private static var bytesPerWrite: Int64 { 1 << 20 }
 }
 

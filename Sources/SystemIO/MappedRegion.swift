@@ -2,6 +2,9 @@
 public protocol MappingOwner: AnyObject, Sendable {
     /// Makes the stores to `range` durable (msync).
     func sync(_ range: Range<Int>) throws(IOError)
+
+    /// See `MappedRegion.isCached`.
+    func isCached(byteCount: Int) -> Bool
 }
 
 /// Memory that shows the beginning of a file. Unmapped with the last reference.
@@ -41,4 +44,8 @@ public final class MappedRegion: @unchecked Sendable {
 
     /// On return the stores to `range` are on stable storage.
     public func sync(_ range: Range<Int>) throws(IOError) { try owner.sync(range) }
+
+    /// Whether the first `byteCount` bytes can be read without waiting for the disk. True if that cannot be
+    /// found out.
+    public func isCached(byteCount: Int) -> Bool { owner.isCached(byteCount: byteCount) }
 }

@@ -130,6 +130,12 @@ public final class PosixFile: File {
         _ = posix_fadvise(descriptor, off_t(range.lowerBound), range.count, number)
     }
 
+    public func isCached(_ range: Range<Int64>) -> Bool {
+        if range.isEmpty { return true }
+        return PageResidency.isResident(range, of: descriptor)
+            ?? !PageResidency.wouldWait(forEndsOf: range, of: descriptor)
+    }
+
     public func discardCache(from position: Int64) -> IOError? {
         // The kernel keeps a folio that lies only partly in the range.
         let start = off_t(position - position % Self.largestFolioByteCount)

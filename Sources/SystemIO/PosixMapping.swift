@@ -47,9 +47,9 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
             "sync of \(range) in a mapping of \(byteCount) bytes")
         if range.isEmpty { return }
         // msync wants its start on a page.
-        let start = range.lowerBound & ~(Self.pageByteCount - 1)
+        let start = range.lowerBound & ~(PageResidency.pageByteCount - 1)
         _ = try SystemCall.run(.sync, path) { msync(base + start, range.upperBound - start, MS_SYNC) }
     }
 
-    private static let pageByteCount = Int(sysconf(Int32(_SC_PAGESIZE)))
+    func isCached(byteCount: Int) -> Bool { PageResidency.isResident(base, byteCount: byteCount) ?? true }
 }

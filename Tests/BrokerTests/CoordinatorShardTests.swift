@@ -1,6 +1,7 @@
 import Coordinators
 import KafkaProtocol
 import RecordFormat
+import SimulationKit
 import Testing
 
 @testable import Broker
@@ -54,9 +55,11 @@ import Testing
         #expect(code == ErrorCode.none)
         first.end()
         #expect(!first.isActive)
+        fixture.disk.emptyPageCache()
         let second = shard(fixture)
         fixture.settle()
         #expect(committed(second, fixture) == 5)
+        #expect(fixture.core.metrics.counts.coldReads.count == 1)
         #expect(fixture.sink.lines(containing: "coordinator loaded").count == 1)
     }
 

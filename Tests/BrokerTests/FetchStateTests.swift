@@ -5,7 +5,7 @@ import Testing
 @Suite("The states of a fetch")
 struct FetchStateTests {
     private static let readEnds: [FetchState.Event] = [
-        .readFoundAnswer, .readFoundTooLittle, .readFoundCaughtUp, .readFoundClosed,
+        .readFoundAnswer, .readFoundTooLittle, .readFoundCold, .readFoundCaughtUp, .readFoundClosed,
     ]
     private static let reading: [FetchState] = [.reading, .readingStale]
     private static let finished: [FetchState] = [.answered, .abandoned]

@@ -35,6 +35,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     var root = SimulatedDirectory(number: 0)
     var journal = DirectoryJournal()
     var injector = FaultInjector()
+    /// Nil: all pages count as cached.
+    var pageCache: SimulatedPageCache?
     var usedPages = 0
     /// Files that are open now, mappings not counted: the descriptors of all processes.
     public internal(set) var openFileCount = 0

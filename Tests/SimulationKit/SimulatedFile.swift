@@ -39,6 +39,7 @@ public final class SimulatedFile: File, @unchecked Sendable {
             var target = buffer.mutableBytes(range)
             let count = target.withUnsafeMutableBytes { inode.read(into: $0, at: Int(position)) }
             guard let count else { throw Refusal(.inputOutput) }
+            disk.pageCache?.noteRead(inode, Int(position)..<Int(position) + count, path: path)
             return count
         }
     }
@@ -92,6 +93,7 @@ public final class SimulatedFile: File, @unchecked Sendable {
                 }
             }
         }
+        disk.pageCache?.insert(inode, Int(position)..<Int(position) + limit)
         disk.considerWriteBack(inode)
         return limit
     }
@@ -173,12 +175,22 @@ public final class SimulatedFile: File, @unchecked Sendable {
         }
     }
 
-    /// Counted, and without effect.
+    /// Only `dontNeed` has an effect.
     public func advise(_ advice: AccessAdvice, _ range: Range<Int64>) {
         _ = try? disk.perform(
             .advise, path, process, changes: false, at: range.lowerBound, byteCount: Int64(range.count),
             detail: "\(advice)"
-        ) { (_) throws(Refusal) in }
+        ) { (_) throws(Refusal) in
+            if advice == .dontNeed {
+                disk.pageCache?.drop(inode, Int(range.lowerBound)..<Int(range.upperBound))
+            }
+        }
+    }
+
+    public func isCached(_ range: Range<Int64>) -> Bool {
+        disk.lock.withLock {
+            disk.pageCache?.probe(inode, Int(range.lowerBound)..<Int(range.upperBound)) ?? true
+        }
     }
 
     /// Modified pages stay as they are: writing them back promises nothing.
@@ -227,6 +239,10 @@ final class SimulatedMapping: MappingOwner, @unchecked Sendable {
             if process.isAlive { inode.removeMapping(isWritable: access == .readWrite) }
             disk.close(inode, process)
         }
+    }
+
+    func isCached(byteCount: Int) -> Bool {
+        disk.lock.withLock { disk.pageCache?.probe(inode, 0..<byteCount) ?? true }
     }
 
     func sync(_ range: Range<Int>) throws(IOError) {

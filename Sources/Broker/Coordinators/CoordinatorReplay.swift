@@ -41,21 +41,28 @@ struct CoordinatorReplay {
     /// How many bytes are read in one go, where the first batch is not larger.
     private static let pieceByteCount = 1 << 20
 
-    /// Reads on.
+    /// Finds the next piece of the log, which `read` can then read without waiting for the disk.
+    func nextPiece(of leader: LeaderReplica, _ access: DiskAccess) throws(ReplicaError) -> LogSlice? {
+        let from = start(in: leader.log)
+        if from >= leader.log.logEndOffset { return nil }
+        return try leader.read(
+            from: from, maximumByteCount: Self.pieceByteCount, limit: .logEnd, access: access
+        ).slice
+    }
+
+    private func start(in log: PartitionLog) -> Offset {
+        max(nextOffset ?? log.logStartOffset, log.logStartOffset)
+    }
+
+    /// Replays the result of `nextPiece`.
     /// - Returns: whether the end of the log has been reached.
     mutating func read(
-        _ leader: LeaderReplica, into machine: some CoordinatorMachine
+        _ piece: LogSlice?, of leader: LeaderReplica, into machine: some CoordinatorMachine
     ) throws(CoordinatorReplayError) -> Bool {
-        let from = max(nextOffset ?? leader.log.logStartOffset, leader.log.logStartOffset)
+        let from = start(in: leader.log)
         nextOffset = from
         if from >= leader.log.logEndOffset { return true }
-        let read: LogReadResult
-        do {
-            read = try leader.read(from: from, maximumByteCount: Self.pieceByteCount, limit: .logEnd)
-        } catch {
-            throw .replica(error)
-        }
-        guard let slice = read.slice else {
+        guard let slice = piece else {
             // What is appended and not written yet comes with the next turn; there may be nothing else.
             if leader.log.writtenEndOffset < leader.log.logEndOffset { return false }
             nextOffset = leader.log.logEndOffset

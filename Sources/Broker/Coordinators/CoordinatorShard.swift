@@ -76,8 +76,20 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
 
     private func load() {
         guard !isOver, runtime.stage == .loading else { return }
+        let find = { [self] (access: DiskAccess) throws(ReplicaError) -> Piece in
+            let leader = try core.leader(of: partition)
+            return (leader, try replay.nextPiece(of: leader, access))
+        }
+        core.coldReads.complete(find) { [self] in replayPiece($0) }
+    }
+
+    private typealias Piece = (leader: LeaderReplica, slice: LogSlice?)
+
+    private func replayPiece(_ piece: Result<Piece, ReplicaError>) {
+        // The coordinator may have ended while the piece was loaded.
+        guard !isOver, runtime.stage == .loading else { return }
         do throws(CoordinatorReplayError) {
-            guard try readOn() else { return }
+            guard try readOn(piece) else { return }
         } catch {
             core.logger.log(
                 .error, "coordinator cannot be loaded",
@@ -99,14 +111,9 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     }
 
     /// - Returns: whether all is read and committed; otherwise `load` is called again.
-    private func readOn() throws(CoordinatorReplayError) -> Bool {
-        let leader: LeaderReplica
-        do {
-            leader = try core.leader(of: partition)
-        } catch {
-            throw .replica(error)
-        }
-        guard try replay.read(leader, into: runtime.machine) else {
+    private func readOn(_ piece: Result<Piece, ReplicaError>) throws(CoordinatorReplayError) -> Bool {
+        let (leader, slice) = try piece.mapError(CoordinatorReplayError.replica).get()
+        guard try replay.read(slice, of: leader, into: runtime.machine) else {
             loadSoon()
             return false
         }

@@ -61,11 +61,14 @@ enum ListOffsetsHandler {
             }
         }
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
-        context.broker.gather(
-            questions, partition: { $0.partition }, lost: Answer(errorCode: .notLeaderOrFollower)
-        ) { broker, question in
-            allowed.contains(question.partition.topic)
-                ? offset(question, broker) : Answer(errorCode: .topicAuthorizationFailed)
+        context.broker.gatherFromLogs(
+            questions, partition: { $0.partition },
+            failed: { Answer(errorCode: $0.map { ErrorMapping.code($0) } ?? .notLeaderOrFollower) }
+        ) { (broker: BrokerLane, question: Question, access: DiskAccess) throws(ReplicaError) -> Answer in
+            guard allowed.contains(question.partition.topic) else {
+                return Answer(errorCode: .topicAuthorizationFailed)
+            }
+            return try offset(question, broker, access)
         } done: { answers in
             OffsetHandlers.note(answers.map(\.errorCode), "offsets not listed", context)
             respond(to: request, answers, context)
@@ -103,37 +106,37 @@ enum ListOffsetsHandler {
 
     // MARK: On the partition's lane
 
-    private static func offset(_ question: Question, _ broker: BrokerLane) -> Answer {
+    private static func offset(_ question: Question, _ broker: BrokerLane, _ access: DiskAccess)
+        throws(ReplicaError) -> Answer
+    {
         if question.isTwin { return Answer(errorCode: .invalidRequest) }
-        do throws(ReplicaError) {
-            if question.replicaID == FollowerReport.replicaID {
-                return try offsetForTool(question, broker)
-            }
-            let leader = try broker.core.leader(of: question.partition, leaderEpoch: question.epoch)
-            var answer = try offset(question, leader)
-            // A new leader whose high watermark is below the start of its epoch does not know yet which of
-            // the records before that are committed. Offsets of consumers must not go back (KIP-207).
-            let isAtEnd = question.timestamp == Special.latest || answer.offset < .zero
-            if question.replicaID == consumerID, isAtEnd, question.timestamp != Special.latestTiered,
-                answer.errorCode == .none, !leader.knowsHighWatermark
-            {
-                return Answer(errorCode: question.notAvailable)
-            }
-            if !question.committed.isEmpty {
-                answer.unknownTaggedFields = [try unreadRecords(question, leader.log)]
-            }
-            return answer
-        } catch {
-            return Answer(errorCode: ErrorMapping.code(error))
+        if question.replicaID == FollowerReport.replicaID {
+            return try offsetForTool(question, broker, access)
         }
+        let leader = try broker.core.leader(of: question.partition, leaderEpoch: question.epoch)
+        var answer = try offset(question, leader, access)
+        // A new leader whose high watermark is below the start of its epoch does not know yet which of
+        // the records before that are committed. Offsets of consumers must not go back (KIP-207).
+        let isAtEnd = question.timestamp == Special.latest || answer.offset < .zero
+        if question.replicaID == consumerID, isAtEnd, question.timestamp != Special.latestTiered,
+            answer.errorCode == .none, !leader.knowsHighWatermark
+        {
+            return Answer(errorCode: question.notAvailable)
+        }
+        if !question.committed.isEmpty {
+            answer.unknownTaggedFields = [try unreadRecords(question, leader.log, access)]
+        }
+        return answer
     }
 
     private static func unreadRecords(
-        _ question: Question, _ log: PartitionLog
+        _ question: Question, _ log: PartitionLog, _ access: DiskAccess
     ) throws(ReplicaError) -> UnknownTaggedField {
         do throws(LogError) {
             var records: [UnreadRecords] = []
-            for offset in question.committed { records.append(try log.unreadRecords(from: offset)) }
+            for offset in question.committed {
+                records.append(try log.unreadRecords(from: offset, access: access))
+            }
             return UnreadRecordsField.make(records)
         } catch {
             throw .log(question.partition, error)
@@ -141,31 +144,31 @@ enum ListOffsetsHandler {
     }
 
     private static func offsetForTool(
-        _ question: Question, _ broker: BrokerLane
+        _ question: Question, _ broker: BrokerLane, _ access: DiskAccess
     ) throws(ReplicaError) -> Answer {
         let replica = try broker.core.replica(of: question.partition, leaderEpoch: question.epoch)
-        var answer = try offset(question, replica)
+        var answer = try offset(question, replica, access)
         if question.timestamp == Special.latest, let leader = replica as? LeaderReplica {
             answer.unknownTaggedFields = [
                 FollowerReport(leader, now: broker.core.monotonicTime).field,
-                try RetentionReport(leader).field,
+                try RetentionReport(leader, access).field,
             ]
         }
         return answer
     }
 
     private static func offset(
-        _ question: Question, _ replica: any ReadableReplica
+        _ question: Question, _ replica: any ReadableReplica, _ access: DiskAccess
     ) throws(ReplicaError) -> Answer {
         do throws(LogError) {
-            return try offset(question, replica.log, replica.leaderEpoch)
+            return try offset(question, replica.log, replica.leaderEpoch, access)
         } catch {
             throw .log(question.partition, error)
         }
     }
 
     private static func offset(
-        _ question: Question, _ log: PartitionLog, _ epoch: LeaderEpoch
+        _ question: Question, _ log: PartitionLog, _ epoch: LeaderEpoch, _ access: DiskAccess
     ) throws(LogError) -> Answer {
         switch question.timestamp {
         case Special.latest:
@@ -181,10 +184,11 @@ enum ListOffsetsHandler {
                 offset: log.logStartOffset, leaderEpoch: log.leaderEpoch(at: log.logStartOffset) ?? .none)
         case Special.latestTiered: return Answer()
         case Special.largestTimestamp:
-            return answer(try log.offsetOfMaximumTimestamp(limit: question.limit), log)
+            return answer(try log.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
         case 0...:
             return answer(
-                try log.offset(forTimestamp: Timestamp(question.timestamp), limit: question.limit), log)
+                try log.offset(
+                    forTimestamp: Timestamp(question.timestamp), limit: question.limit, access: access), log)
         default: return Answer(errorCode: .invalidRequest)
         }
     }
@@ -211,8 +215,9 @@ extension FollowerReport {
 }
 
 extension RetentionReport {
-    init(_ leader: LeaderReplica) throws(ReplicaError) {
+    init(_ leader: LeaderReplica, _ access: DiskAccess) throws(ReplicaError) {
         do throws(LogError) {
+            try leader.log.requireTimestamps(access)
             let next = try leader.log.nextDeletion()
             self.init(
                 byteCount: leader.log.byteCount,

@@ -10,6 +10,8 @@ enum BlockingResource: Hashable, Sendable {
     case maintenance(of: String)
     /// The log directories that the response to a request waits for.
     case directories(Set<String>)
+    /// A log directory, for reads of what is not in the page cache.
+    case reads(of: String)
     case metadataSnapshots
     case certificates
 }

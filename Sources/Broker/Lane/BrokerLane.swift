@@ -35,6 +35,7 @@ final class BrokerLane: @unchecked Sendable {
     let encoder: ResponseEncoder
     let fetchResponder = FetchResponder()
     let fetchSessions: FetchSessions
+    let coldFetches: ColdFetches
     let quotas: LaneQuotas
     /// Bounds the log lines about refused requests.
     let refusals: BoundedLog
@@ -86,6 +87,7 @@ final class BrokerLane: @unchecked Sendable {
         fetchSessions = FetchSessions(
             slotCount: core.configuration.fetchSessionSlots / core.configuration.laneCount,
             seed: SystemRandom.seed())
+        coldFetches = ColdFetches(core)
         quotas = LaneQuotas(meters: shared.quotaMeters, timeSource: core.lane.timeSource)
         mover = ReplicaMover(core, copier: shared.copier)
         producerIDs = ProducerIDs(core, controller)
@@ -151,6 +153,8 @@ final class BrokerLane: @unchecked Sendable {
     func endReplicas() {
         core.replicas.close()
         fetchSessions.removeAll()
+        core.coldReads.end()
+        coldFetches.removeAll()
         wokenFetches.removeAll()
         memory.close()
     }

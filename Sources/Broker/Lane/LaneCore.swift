@@ -23,6 +23,7 @@ final class LaneCore: @unchecked Sendable {
     let replicas: ReplicaManager
     let peers: PeerLinks
     let metrics: LaneMetrics
+    let coldReads: ColdReads
     private(set) var metadata = MetadataImage()
     /// The offset after the last metadata record that `metadata` includes.
     private(set) var metadataOffset = Offset.zero
@@ -37,7 +38,7 @@ final class LaneCore: @unchecked Sendable {
     init(
         _ configuration: BrokerConfiguration, clusterID: String, lane: Lane, logs: LogManager,
         replicas: ReplicaManager, peers: PeerLinks, topicNumbers: TopicNumbers = TopicNumbers(),
-        logger: Logger
+        coldReader: ColdReader = ColdReader(), logger: Logger
     ) {
         self.configuration = configuration
         self.clusterID = clusterID
@@ -46,6 +47,7 @@ final class LaneCore: @unchecked Sendable {
         self.replicas = replicas
         self.peers = peers
         metrics = LaneMetrics(topicNumbers, timeSource: lane.timeSource)
+        coldReads = ColdReads(lane, coldReader, metrics)
         lostBrokers = LostBrokers(lane)
         self.logger = logger.named("broker")
         settings = configuration.settings

@@ -63,7 +63,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     func timerFired(_ tag: UInt64) {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
-        case .retention: maintain()
+        case .retention: core.coldReads.loadTimestamps(of: Array(core.logs.all)[...]) { [self] in maintain() }
         case .checkpoint: checkpoint()
         case .compaction:
             core.compact()

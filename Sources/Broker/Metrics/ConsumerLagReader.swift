@@ -84,9 +84,11 @@ final class ConsumerLagReader: LaneService, @unchecked Sendable {
             let position = question.positions[number]
             return (position, known[Place(partition: position.partition, committed: position.committed)])
         }
-        broker.gather(
-            parts, partition: { $0.0.partition }, lost: nil,
-            work: { lane, part in Self.unread(part.0, known: part.1, on: lane) }
+        broker.gatherFromLogs(
+            parts, partition: { $0.0.partition }, failed: { _ in UnreadRecords?.none },
+            work: { lane, part, access throws(ReplicaError) in
+                try Self.unread(part.0, known: part.1, on: lane, access)
+            }
         ) { [self] answers in
             for (number, answer) in zip(some, answers) { question.positions[number].unread = answer }
             let rest = numbers.dropFirst(some.count)
@@ -96,10 +98,15 @@ final class ConsumerLagReader: LaneService, @unchecked Sendable {
     }
 
     private static func unread(
-        _ position: GroupPosition, known: UnreadRecords.RecordPlace?, on lane: BrokerLane
-    ) -> UnreadRecords? {
-        guard let log = try? lane.core.leader(of: position.partition).log else { return nil }
-        return try? log.unreadRecords(from: position.committed, known: known)
+        _ position: GroupPosition, known: UnreadRecords.RecordPlace?, on lane: BrokerLane,
+        _ access: DiskAccess
+    ) throws(ReplicaError) -> UnreadRecords? {
+        let log = try lane.core.leader(of: position.partition).log
+        do throws(LogError) {
+            return try log.unreadRecords(from: position.committed, known: known, access: access)
+        } catch {
+            throw .log(position.partition, error)
+        }
     }
 
     // MARK: Leaders on other nodes

@@ -31,6 +31,8 @@ final class LaneMetrics {
         var rebalanceCount = 0
         /// Bytes of records that followers have fetched here, and that this broker has fetched as a follower.
         var replicatedByteCount = (sent: 0, received: 0)
+        /// Loads that have read from the disk, their bytes, and reads for which the lane had to wait.
+        var coldReads = (count: 0, byteCount: 0, blockingCount: 0)
 
         /// The same in memory of its own, for another thread: the lane goes on without copying anything.
         func separated() -> Counts {
@@ -54,6 +56,9 @@ final class LaneMetrics {
             rebalanceCount += other.rebalanceCount
             replicatedByteCount.sent &+= other.replicatedByteCount.sent
             replicatedByteCount.received &+= other.replicatedByteCount.received
+            coldReads.count &+= other.coldReads.count
+            coldReads.byteCount &+= other.coldReads.byteCount
+            coldReads.blockingCount &+= other.coldReads.blockingCount
         }
 
         /// Keys of APIs fit into a byte.
@@ -106,6 +111,14 @@ final class LaneMetrics {
         counts.replicatedByteCount.sent &+= sentByteCount
         counts.replicatedByteCount.received &+= receivedByteCount
     }
+
+    /// A load of `ColdReads` has ended.
+    func noteColdRead(byteCount: Int) {
+        if byteCount > 0 { counts.coldReads.count &+= 1 }
+        counts.coldReads.byteCount &+= byteCount
+    }
+
+    func noteBlockingRead() { counts.coldReads.blockingCount &+= 1 }
 
     func noteRebalance() { counts.rebalanceCount += 1 }
 
@@ -165,8 +178,10 @@ enum WaitStage: Int, CaseIterable {
     case replication
     /// Fetch, for records.
     case records
+    /// Fetch, for records that are not in the page cache.
+    case load
 
-    var api: APIKey { self == .records ? .fetch : .produce }
+    var api: APIKey { self == .records || self == .load ? .fetch : .produce }
 }
 
 /// How errors are counted: there are no more combinations than APIs and codes.

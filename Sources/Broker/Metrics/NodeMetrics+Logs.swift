@@ -39,6 +39,7 @@ extension NodeMetrics {
             Int($0.byteCount)
         }
         writeDirectories(&writer)
+        writeColdReads(&writer)
         var syncTimes: [String: HistogramTable] = [:]
         for (path, times) in lanes.flatMap(\.syncTimes) {
             let none = HistogramTable(rowCount: 1, bounds: times.bounds)
@@ -50,6 +51,20 @@ extension NodeMetrics {
         for (path, times) in syncTimes.sorted(by: { $0.key < $1.key }) where times[0].count > 0 {
             writer.sample([("path", path)], times[0], scale: 1e9)
         }
+    }
+
+    private func writeColdReads(_ writer: inout some MetricWriter) {
+        let reads = total.coldReads
+        writer.write(
+            "dmq_log_cold_reads_total", .counter, "loads of log data that was not in the page cache",
+            reads.count)
+        writer.write(
+            "dmq_log_cold_read_bytes_total", .counter, "bytes that they have read from disks", reads.byteCount
+        )
+        writer.write(
+            "dmq_log_blocking_reads_total", .counter,
+            "reads that a lane did itself because memory or threads were short",
+            reads.blockingCount)
     }
 
     private func writeDirectories(_ writer: inout some MetricWriter) {

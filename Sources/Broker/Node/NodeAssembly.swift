@@ -45,6 +45,8 @@ final class NodeAssembly: @unchecked Sendable {
         let workers: BlockingWork
         let copier: ReplicaCopier
         let resolver: NameResolver
+        /// Nil: `workers` do the reads.
+        var coldReader: ColdReader?
     }
 
     let configuration: BrokerConfiguration
@@ -114,7 +116,8 @@ final class NodeAssembly: @unchecked Sendable {
                 seed: SystemRandom.seed())
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
-                peers: peers, topicNumbers: lanes.topicNumbers, logger: logger)
+                peers: peers, topicNumbers: lanes.topicNumbers,
+                coldReader: platform.coldReader ?? .on(platform.workers), logger: logger)
             let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
             try broker.attach()
             lanes.add(broker)

@@ -14,6 +14,10 @@ struct FetchAnswer: Sendable {
     fileprivate(set) var byteCount = 0
     /// The partition might have got more records into the response had it come first.
     var isCrowdedOut = false
+    /// It has no records yet, because they are not in the page cache.
+    var isCold = false
+    /// See `LogSlice.isBackfill`.
+    var isBackfill = false
     /// Its records count for `leader.replication.throttled.rate`.
     var isThrottled = false
     /// Set if the follower gets no records because that rate is exceeded: the time until it may have more.
@@ -122,6 +126,7 @@ final class FetchItem: @unchecked Sendable {
         answer.lastStableOffset = read.lastStableOffset
         answer.logStartOffset = read.logStartOffset
         answer.byteCount = read.slice?.byteCount ?? 0
+        answer.isBackfill = read.slice?.isBackfill ?? false
         values.slice = read.slice
     }
 

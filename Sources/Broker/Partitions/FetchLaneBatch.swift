@@ -10,15 +10,19 @@ struct FetchYield {
     var byteCount = 0
     /// Whether a partition needs a response now, regardless of `fetch.min.bytes`.
     var isUrgent = false
+    /// Whether a partition has records that are not in memory yet.
+    var isCold = false
 
     mutating func add(_ item: FetchItem) {
         byteCount += item.answer.byteCount
         isUrgent = isUrgent || item.answer.isUrgent
+        isCold = isCold || item.answer.isCold
     }
 
     mutating func add(_ other: FetchYield) {
         byteCount += other.byteCount
         isUrgent = isUrgent || other.isUrgent
+        isCold = isCold || other.isCold
     }
 }
 
@@ -38,6 +42,10 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         var mayWait = false
         /// What the last read has found.
         var yield = FetchYield()
+        /// The bytes that the current read has put off: those being loaded, and loaded ones without room.
+        var postponedByteCount = 0
+        /// The bytes in the current read that were loaded from the disk.
+        var backfillByteCount = 0
     }
 
     /// The room that is left in the response for one partition.
@@ -124,6 +132,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     private func readAll() {
         var yield = FetchYield()
+        (fetch.postponedByteCount, fetch.backfillByteCount) = (0, 0)
         for (index, item) in items.enumerated() where !isUnchanged(item, index) {
             let room = Room(
                 byteCount: fetch.options.maximumByteCount - yield.byteCount, isFirst: yield.byteCount == 0)
@@ -142,11 +151,12 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             }
             yield.add(item)
         }
+        // The budget, not a lack of records, keeps a backfill's response small.
+        if fetch.backfillByteCount > 0 { yield.isUrgent = true }
         fetch.yield = yield
         fetch.isFirstRead = false
-        if fetch.mayWait && !yield.isUrgent && yield.byteCount < fetch.options.minimumByteCount {
-            waitAtPartitions()
-        }
+        let isShort = fetch.mayWait && yield.byteCount < fetch.options.minimumByteCount
+        if !yield.isUrgent && (isShort || yield.isCold && yield.byteCount == 0) { waitAtPartitions() }
     }
 
     /// Whether a consumer had all records of the partition at the last read, and has not been woken by it.
@@ -170,7 +180,6 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         }
         try readRecords(item, from: replica, room)
         if item.sessionPart != nil && isAtCommittedEnd(item) { markComplete(item, at: replica) }
-        if fetch.options.wantsAborted { item.abortedTransactions = try aborted(item, replica.log) }
     }
 
     /// A consumer that names its rack gets no records from the leader if a replica is closer (KIP-392).
@@ -245,13 +254,35 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         _ item: FetchItem, from replica: any ReadableReplica, _ room: Room
     ) throws(ReplicaError) {
         let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
+        if !owner.coldFetches.isEmpty && isKnownCold(item, room) { return postpone(item, of: replica) }
+        do throws(ReplicaError) {
+            try search(item, in: replica, limit: limit, owner.core.coldReads.access)
+            if !owner.coldFetches.isEmpty { owner.coldFetches.forget(place(of: item)) }
+        } catch {
+            guard case .log(_, .notInMemory(let read)) = error else { throw error }
+            guard try mustBlock(item, for: read, room) else { return postpone(item, of: replica) }
+            try search(item, in: replica, limit: limit, .blocking)
+        }
+        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
+        item.answer.topicNumber = replica.topicNumber
+        // The log returns at least one whole batch, but only the first of a response may exceed the limit.
+        let fits = room.isFirst || item.answer.byteCount <= limit
+        if item.answer.isBackfill { return takeBackfill(item, of: replica.log, fits: fits) }
+        if !fits { item.dropRecords() }
+    }
+
+    /// Finds the slice, and the aborted transactions in it.
+    @inline(__always)
+    private func search(
+        _ item: FetchItem, in replica: any ReadableReplica, limit: Int, _ access: DiskAccess
+    ) throws(ReplicaError) {
+        owner.coldFetches.isSearching = !access.isBlocking
+        defer { owner.coldFetches.isSearching = false }
         item.setReadResult(
             try replica.read(
-                from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation))
-        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
-        // The log returns at least one whole batch, but only the first of a response may exceed the limit.
-        if !room.isFirst && item.answer.byteCount > limit { item.dropRecords() }
-        item.answer.topicNumber = replica.topicNumber
+                from: item.asked.fetchOffset, maximumByteCount: limit, limit: fetch.options.isolation,
+                access: access))
+        if fetch.options.wantsAborted { item.abortedTransactions = try aborted(item, replica.log, access) }
     }
 
     /// Whether the fetch offset is the high watermark, or with `read_committed` the last stable offset.
@@ -277,16 +308,65 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     }
 
     private func aborted(
-        _ item: FetchItem, _ log: PartitionLog
+        _ item: FetchItem, _ log: PartitionLog, _ access: DiskAccess
     ) throws(ReplicaError) -> [FetchResponse.AbortedTransaction] {
         guard let slice = item.slice else { return [] }
         do throws(LogError) {
-            return try log.abortedTransactions(from: item.asked.fetchOffset, upTo: slice.nextOffset).map {
+            return try log.abortedTransactions(
+                from: item.asked.fetchOffset, upTo: slice.nextOffset, access: access
+            ).map {
                 FetchResponse.AbortedTransaction(producerID: $0.producerID, firstOffset: $0.firstOffset)
             }
         } catch {
             throw .log(item.topicPartition, error)
         }
+    }
+
+    // MARK: Records that are not in memory
+
+    private func place(of item: FetchItem) -> ColdFetches.Place {
+        ColdFetches.Place(partition: item.topicPartition, offset: item.asked.fetchOffset)
+    }
+
+    /// A fetch of thousands of cold partitions loads only what its next responses can take.
+    private func mayLoad(_ room: Room) -> Bool {
+        fetch.postponedByteCount == 0 && room.isFirst
+            || fetch.postponedByteCount < min(room.byteCount, ReadBudget.fetchLoadByteCount)
+    }
+
+    private func isKnownCold(_ item: FetchItem, _ room: Room) -> Bool {
+        owner.coldFetches.postpones(place(of: item), for: self, mayLoad: mayLoad(room))
+    }
+
+    /// Starts the load that a read needs, if the fetch has room for it.
+    /// - Returns: true if loads do not help, so that the lane has to wait for the disk.
+    private func mustBlock(_ item: FetchItem, for read: DiskRead, _ room: Room) throws(ReplicaError) -> Bool {
+        switch owner.coldFetches.remedy(at: place(of: item), read, for: self, mayLoad: mayLoad(room)) {
+        case .postpone: return false
+        case .block: return true
+        case .fail(let error): throw .log(item.topicPartition, error)
+        }
+    }
+
+    /// Answers without records. In a session the partition moves ahead of those that were served.
+    private func postpone(_ item: FetchItem, of replica: any ReadableReplica) {
+        item.setAnswer(FetchAnswer(replica.log))
+        item.answer.isCold = true
+        item.answer.isCrowdedOut = true
+        if fetch.options.wantsAborted { item.abortedTransactions = [] }
+        fetch.postponedByteCount += max(Int(item.asked.maxBytes), ReadBudget.smallestLoadByteCount)
+    }
+
+    /// Keeps a slice that was loaded from the disk if the budget of the response allows it.
+    private func takeBackfill(_ item: FetchItem, of log: PartitionLog, fits: Bool) {
+        let budget = log.directory.readBudget.responseByteCount(now: owner.core.lane.now)
+        let total = fetch.backfillByteCount + item.answer.byteCount
+        guard let slice = item.slice, fits, fetch.backfillByteCount == 0 || total <= budget else {
+            fetch.postponedByteCount += item.answer.byteCount
+            return item.dropRecords()
+        }
+        fetch.backfillByteCount = total
+        owner.core.coldReads.continueBackfill(of: log, with: slice)
     }
 
     // MARK: Waiting at the partitions
@@ -318,6 +398,11 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     func partitionAdvanced(part: Int) {
         // The part is not finished, so `watched` still describes its fetch.
         watched.items[part - watched.firstPart] = false
+        wakeFromOwner()
+    }
+
+    /// A partition has changed, or a load has ended.
+    func wakeFromOwner() {
         if home === owner { return wake() }
         _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in wake() }
     }

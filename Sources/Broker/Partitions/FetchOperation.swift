@@ -23,6 +23,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         var timer: TimerID?
         /// When the fetch first had to wait; nil if it has not.
         var waitStart: UInt64?
+        /// When it first had to wait for records that were not in memory; nil if it has not.
+        var loadStart: UInt64?
         /// The lanes that have not finished the current read.
         var pendingBatchCount = 0
         /// What the lanes have found in the current or last read.
@@ -33,6 +35,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private static let memoryByteCount = 256
     /// The idle time as a multiple of the wait time.
     private static let idleFactor: Int64 = 20
+    /// How long a fetch waits for the disk beyond its wait time: well below the request time-outs of clients.
+    private static let loadMilliseconds: Int64 = 10_000
     private static let deadlineTag: UInt64 = 0
     private static let throttleTag: UInt64 = 1
 
@@ -118,7 +122,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         case .idle: beginIdling()
         case .answered: answer()
         case .abandoned: abandon()
-        case .preparing, .readingStale, .waiting: break
+        case .preparing, .readingStale, .waiting, .loading: break
         }
     }
 
@@ -175,16 +179,51 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         fetch.pendingBatchCount -= 1
         if fetch.pendingBatchCount > 0 { return }
         if context.connection.isClosed { return handle(.readFoundClosed) }
+        if fetch.yield.isCold && waitsForLoad() { return }
         let hasEnough = fetch.yield.isUrgent || fetch.yield.byteCount >= fetch.options.minimumByteCount
         if hasEnough || !fetch.deadline.isAhead {
             return handle(isCaughtUp ? .readFoundCaughtUp : .readFoundAnswer)
         }
-        if fetch.waitStart == nil {
-            fetch.waitStart = broker.core.lane.now
-            context.ticket.hold(self, byteCount: items.count * FetchItem.memoryByteCount)
-        }
+        beginWaiting()
         handle(.readFoundTooLittle)
         if fetch.options.replica != nil { waitForThrottle() }
+    }
+
+    private func beginWaiting() {
+        if fetch.waitStart != nil { return }
+        fetch.waitStart = broker.core.lane.now
+        context.ticket.hold(self, byteCount: items.count * FetchItem.memoryByteCount)
+    }
+
+    /// Begins to wait for records that are not in memory, unless the fetch has to be answered. Records that
+    /// are in memory never wait for the disk longer than `fetch.min.bytes` asks for.
+    private func waitsForLoad() -> Bool {
+        let (yield, now) = (fetch.yield, broker.core.lane.now)
+        if yield.isUrgent || yield.byteCount >= max(fetch.options.minimumByteCount, 1) { return false }
+        let start = fetch.loadStart ?? now
+        if !fetch.deadline.isAhead {
+            // A follower needs the high watermarks of its other partitions, and asks again anyway.
+            if yield.byteCount > 0 || fetch.options.replica != nil || fetch.deadline.isFinal { return false }
+            let end = start.adding(milliseconds: Self.loadMilliseconds)
+            guard now < end else {
+                failColdItems()
+                return false
+            }
+            setTimer(at: end, tag: Self.deadlineTag)
+        }
+        fetch.loadStart = start
+        beginWaiting()
+        handle(.readFoundCold)
+        if fetch.options.replica != nil { waitForThrottle() }
+        return true
+    }
+
+    /// An empty response could be mistaken for the end of the log, so the client gets an error to retry.
+    private func failColdItems() {
+        for item in items where item.answer.isCold {
+            item.setAnswer(FetchAnswer(.kafkaStorageError))
+            item.reason = "the disk has not delivered the records within \(Self.loadMilliseconds) ms"
+        }
     }
 
     // MARK: Time
@@ -243,7 +282,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         let (context, isCurrent) = (context, fetch.session?.fetch === self)
         stopWaiting()
         if let start = fetch.waitStart {
-            broker.core.metrics.noteWait(.records, from: start, to: broker.core.lane.now)
+            let stage: WaitStage = fetch.loadStart == nil ? .records : .load
+            broker.core.metrics.noteWait(stage, from: fetch.loadStart ?? start, to: broker.core.lane.now)
         }
         if fetch.yield.byteCount > fetch.options.maximumByteCount { trim() }
         broker.fetchResponder.respond(

@@ -9,7 +9,10 @@ enum FetchState: CaseIterable {
     case readingStale
     /// The last read found less than `fetch.min.bytes`.
     case waiting
-    /// As `waiting`, and queued for another read.
+    /// As `waiting`, but records that the read wanted are being loaded into memory. A consumer that has no
+    /// other records waits for them beyond its wait time.
+    case loading
+    /// As `waiting` or `loading`, and queued for another read.
     case woken
     /// The wait time is over, but the follower has all records and offsets. The fetch stays open, because an
     /// empty response would only cause the same request again.
@@ -24,7 +27,7 @@ enum FetchState: CaseIterable {
     enum Event: CaseIterable {
         /// All partitions of the request are added.
         case started
-        /// A partition has changed, a throttle has ended, or the session has ended the fetch.
+        /// A partition has changed, a load or a throttle has ended, or the session has ended the fetch.
         case wakeUp
         /// The lane has reached the fetch in its queue of woken fetches.
         case dequeued
@@ -32,11 +35,13 @@ enum FetchState: CaseIterable {
         case readFoundAnswer
         /// A read has ended with too few bytes, and there is time left.
         case readFoundTooLittle
+        /// A read has ended with too few bytes, and the fetch may wait for those that are not in memory.
+        case readFoundCold
         /// A read has ended after the wait time, with nothing to tell a follower.
         case readFoundCaughtUp
         /// A read has ended, and the connection has closed meanwhile.
         case readFoundClosed
-        /// The wait time or the idle time is over.
+        /// The wait time, the idle time or the time for loads is over.
         case timeUp
         /// The wait time is over, and the last read had nothing to tell a follower.
         case timeUpCaughtUp
@@ -55,11 +60,12 @@ enum FetchState: CaseIterable {
         case (.reading, .wakeUp): .readingStale
         case (.reading, .readFoundAnswer): .answered
         case (.reading, .readFoundTooLittle): .waiting
+        case (.reading, .readFoundCold): .loading
         case (.reading, .readFoundCaughtUp): .idle
         case (.reading, .readFoundClosed): .abandoned
 
         case (.readingStale, .readFoundAnswer), (.readingStale, .readFoundCaughtUp): .answered
-        case (.readingStale, .readFoundTooLittle): .woken
+        case (.readingStale, .readFoundTooLittle), (.readingStale, .readFoundCold): .woken
         case (.readingStale, .readFoundClosed): .abandoned
 
         case (.waiting, .wakeUp): .woken
@@ -67,6 +73,10 @@ enum FetchState: CaseIterable {
         // No read is needed: any record since the last one would have woken the fetch.
         case (.waiting, .timeUpCaughtUp): .idle
         case (.waiting, .connectionEnded): .abandoned
+
+        case (.loading, .wakeUp): .woken
+        case (.loading, .dequeued), (.loading, .timeUp): .reading
+        case (.loading, .connectionEnded): .abandoned
 
         case (.woken, .dequeued), (.woken, .timeUp), (.woken, .timeUpCaughtUp): .reading
         case (.woken, .connectionEnded): .abandoned

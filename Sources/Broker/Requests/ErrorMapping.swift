@@ -33,6 +33,7 @@ enum ErrorMapping {
         case .unexpectedOffset, .unexpectedLeaderEpoch: .unknownServerError
         case .corrupt: .corruptMessage
         case .closed: .notLeaderOrFollower
+        case .notInMemory: .kafkaStorageError
         }
     }
 

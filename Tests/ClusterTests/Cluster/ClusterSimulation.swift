@@ -36,6 +36,8 @@ final class ClusterSimulation {
     private lazy var knownDecisions = [CheckedPartition?](repeating: nil, count: checkedPartitions.count)
     private var events = DeadlineQueue<() -> Void>()
     private(set) var eventCount = 0
+    /// How often a read has waited for a load from the disk.
+    var loadCount = 0
     private(set) var failure: String?
     private(set) var isCalm = false
 

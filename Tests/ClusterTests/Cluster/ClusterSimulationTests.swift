@@ -23,7 +23,7 @@ struct ClusterSimulationTests {
         _ seeds: Range<UInt64>, _ faults: [ClusterFault]? = nil, faultMilliseconds: UInt64
     ) throws {
         var broken: [String] = []
-        var counts = (acknowledged: 0, committed: 0, consumed: 0)
+        var counts = (acknowledged: 0, committed: 0, consumed: 0, loaded: 0)
         for seed in seeds where broken.count < 3 {
             let simulation = try ClusterSimulation(seed: seed, faults: faults)
             if let failure = simulation.run(faultMilliseconds: faultMilliseconds) {
@@ -34,11 +34,13 @@ struct ClusterSimulationTests {
             counts.acknowledged += simulation.history.acknowledgedCount
             counts.committed += simulation.history.committedCount
             counts.consumed += simulation.history.consumedCount
+            counts.loaded += simulation.loadCount
         }
         #expect(broken.isEmpty, "\(broken.joined(separator: "\n\n"))")
         // Clients get nowhere in some runs, where no node stays up for long.
         if seeds.count > 5 {
-            #expect(counts.acknowledged > 0 && counts.committed > 0 && counts.consumed > 0)
+            #expect(
+                counts.acknowledged > 0 && counts.committed > 0 && counts.consumed > 0 && counts.loaded > 0)
         }
     }
 

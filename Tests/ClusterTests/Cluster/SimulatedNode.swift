@@ -22,6 +22,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     private let assembly: NodeAssembly
     private let queues: [SimulatedAppendQueue]
     private let cleaning: SimulatedCleaning
+    private let memoryPressure: SimulatedMemoryPressure
     private var isStopped = false
     private var awaitsRestart = false
 
@@ -59,13 +60,15 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         workers.finish()
         let platform = NodeAssembly.Platform(
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
-            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver)
+            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver,
+            coldReader: SimulatedMemoryPressure.reader(process))
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.
         if assembly.store.directories.count < paths.count {
             throw LogStoreError.allOffline(reason: "one is left out")
         }
+        memoryPressure = SimulatedMemoryPressure(server.disk, process, assembly.lanes)
         cleaning = SimulatedCleaning(
             BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }

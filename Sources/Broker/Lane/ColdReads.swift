@@ -1,0 +1,209 @@
+internal import Base
+internal import LogStorage
+internal import RecordFormat
+internal import Replication
+internal import Synchronization
+internal import SystemIO
+internal import Transport
+
+/// Where the lanes of a node have uncached parts of logs read.
+struct ColdReader: Sendable {
+    /// Queues a job behind the others of a log directory; false if it is not taken.
+    var submit: @Sendable (_ directory: String, @escaping @Sendable () -> Void) -> Bool = { _, _ in false }
+    /// See `ReadBudget.trustNanoseconds`.
+    var trustNanoseconds = ReadBudget.trustNanoseconds
+    /// Whether loads take the pauses of their budget. Simulations have no thread that could.
+    var takesPauses = true
+
+    /// One thread for each log directory, so one read at a time is in flight there.
+    static func on(_ workers: BlockingWork) -> ColdReader {
+        ColdReader(submit: { directory, job in workers.submit(for: .reads(of: directory), job) })
+    }
+}
+
+/// The loads that one read has waited for. They decide what happens when it misses the page cache again.
+struct LoadHistory {
+    /// More than a read needs while loaded pages stay cached: files, indexes, and scans whose loads double.
+    private static let loadLimit = 24
+
+    private var count = 0
+    private var last = DiskRead.Outcome()
+
+    mutating func record(_ outcome: DiskRead.Outcome) {
+        count += 1
+        last = outcome
+    }
+
+    /// The error of the last load, with which the read fails.
+    var failure: LogError? { last.failure.map { .io($0) } }
+
+    /// Memory is so short that pages are evicted before the lane uses them. The read then waits for the disk
+    /// on the lane, because it would otherwise never end.
+    var isFutile: Bool { last.wasEvicted || count >= Self.loadLimit }
+}
+
+/// Has the uncached parts of a lane's logs loaded on other threads, so that the lane does not wait for them.
+final class ColdReads: @unchecked Sendable {
+    // @unchecked: workers use only constants and the atomic `hasEnded`; all else stays on the lane.
+
+    private let lane: Lane
+    private let reader: ColdReader
+    private let metrics: LaneMetrics
+    private let pause = Pause()
+    private let hasEnded = Atomic(false)
+    /// The loads that are queued or running.
+    private var loadCount = 0
+
+    /// From this number of loads on, nothing is read ahead: readers that wait come first.
+    private static let readAheadLoadLimit = 4
+
+    init(_ lane: Lane, _ reader: ColdReader, _ metrics: LaneMetrics) {
+        self.lane = lane
+        self.reader = reader
+        self.metrics = metrics
+    }
+
+    /// For reads that must not wait for the disk.
+    var access: DiskAccess { .memoryOnly(now: lane.now, trustNanoseconds: reader.trustNanoseconds) }
+
+    /// Cancels the loads that are left: the node stops.
+    func end() {
+        hasEnded.store(true, ordering: .relaxed)
+        pause.end()
+    }
+
+    /// Runs `read` on the thread of its log directory, or here if none is available, and calls `then` later
+    /// on this lane.
+    func load(_ read: DiskRead, then: @escaping (DiskRead.Outcome) -> Void) {
+        nonisolated(unsafe) let then = then
+        let report: @Sendable (DiskRead.Outcome) -> Void = { [self] outcome in
+            // Refused if the lane has ended; then no reader is left.
+            _ = lane.submit { [self] in
+                loadCount -= 1
+                if hasEnded.load(ordering: .relaxed) { return }
+                read.finish(outcome, access)
+                metrics.noteColdRead(byteCount: outcome.byteCount)
+                then(outcome)
+            }
+        }
+        loadCount += 1
+        read.begin(access)
+        let isSent = reader.submit(read.directory.path) { [self] in
+            report(read.run(lane.timeSource, pause: rest))
+        }
+        if isSent { return }
+        metrics.noteBlockingRead()
+        report(read.run(lane.timeSource) { _ in true })
+    }
+
+    /// On a worker. Returns false once the node stops.
+    private func rest(nanoseconds: UInt64) -> Bool {
+        if nanoseconds > 0 && reader.takesPauses { pause.wait(nanoseconds: nanoseconds) }
+        return !hasEnded.load(ordering: .relaxed)
+    }
+
+    /// Reads ahead of a backfill, and drops the pages behind it.
+    func continueBackfill(of log: PartitionLog, with slice: LogSlice) {
+        let readsAhead = loadCount < Self.readAheadLoadLimit
+        if let read = log.continueBackfill(with: slice, readsAhead: readsAhead, access) {
+            load(read) { _ in }
+        }
+    }
+
+    /// Repeats `work` with the loads that it asks for, until it has a result or another error. `then` is
+    /// called at once if no load is needed.
+    func complete<Value>(
+        after history: LoadHistory = LoadHistory(),
+        _ work: @escaping (DiskAccess) throws(ReplicaError) -> Value,
+        then: @escaping (Result<Value, ReplicaError>) -> Void
+    ) {
+        if history.isFutile { metrics.noteBlockingRead() }
+        let value: Value
+        do throws(ReplicaError) {
+            value = try work(history.isFutile ? .blocking : access)
+        } catch {
+            guard case .log(let partition, .notInMemory(let read)) = error else {
+                return then(.failure(error))
+            }
+            if let failure = history.failure { return then(.failure(.log(partition, failure))) }
+            return load(read) { [self] outcome in
+                var history = history
+                history.record(outcome)
+                complete(after: history, work, then: then)
+            }
+        }
+        then(.success(value))
+    }
+
+    /// Calls `then` when the logs know the largest timestamps of their segments, which after a start are in
+    /// the time indexes only.
+    func loadTimestamps(of logs: ArraySlice<PartitionLog>, then: @escaping () -> Void) {
+        let rest = logs.drop { (try? $0.requireTimestamps(access)) != nil }
+        guard let log = rest.first else { return then() }
+        let work = { (access: DiskAccess) throws(ReplicaError) in
+            do throws(LogError) { try log.requireTimestamps(access) } catch {
+                throw .log(log.partition, error)
+            }
+        }
+        complete(work) { [self] _ in loadTimestamps(of: rest.dropFirst(), then: then) }
+    }
+}
+
+extension BrokerLane {
+    /// As `gather`, for work that reads logs. Parts that need the disk are completed one after the other, so
+    /// a request for thousands of partitions has one load queued at a time.
+    func gatherFromLogs<Part: Sendable, Answer: Sendable>(
+        _ parts: [Part], partition: @escaping (Part) -> TopicPartition,
+        failed: @escaping @Sendable (ReplicaError?) -> Answer,
+        work: @escaping @Sendable (BrokerLane, Part, DiskAccess) throws(ReplicaError) -> Answer,
+        done: @escaping ([Answer]) -> Void
+    ) {
+        gather(parts, partition: { partition($0) }, lost: Answer?.some(failed(nil))) {
+            owner, part -> Answer? in
+            do throws(ReplicaError) {
+                return try work(owner, part, owner.core.coldReads.access)
+            } catch {
+                if case .log(_, .notInMemory) = error { return nil }
+                return failed(error)
+            }
+        } done: { [self] found in
+            var answers = found
+            func completeNext(from start: Int) {
+                guard let next = answers[start...].firstIndex(where: { $0 == nil }) else {
+                    return done(answers.compactMap { $0 })
+                }
+                let part = parts[next]
+                complete(
+                    on: siblings.owner(of: partition(part)), failed,
+                    { owner, access throws(ReplicaError) in try work(owner, part, access) }
+                ) {
+                    answers[next] = .some($0)
+                    completeNext(from: next + 1)
+                }
+            }
+            completeNext(from: 0)
+        }
+    }
+
+    /// Has `owner` complete `work`, and calls `then` on this lane.
+    private func complete<Answer: Sendable>(
+        on owner: BrokerLane, _ failed: @escaping @Sendable (ReplicaError?) -> Answer,
+        _ work: @escaping @Sendable (BrokerLane, DiskAccess) throws(ReplicaError) -> Answer,
+        then: @escaping (Answer) -> Void
+    ) {
+        nonisolated(unsafe) let then = then
+        let home = core.lane
+        let isSent = owner.core.lane.submit {
+            owner.core.coldReads.complete({ access throws(ReplicaError) in try work(owner, access) }) {
+                result in
+                let answer: Answer
+                switch result {
+                case .success(let value): answer = value
+                case .failure(let error): answer = failed(error)
+                }
+                _ = home.submit { then(answer) }
+            }
+        }
+        if !isSent { _ = home.submit { then(failed(nil)) } }
+    }
+}

@@ -1,0 +1,25 @@
+import Testing
+
+@testable import SystemIO
+
+@Suite("Probes of the page cache")
+struct PageResidencyTests {
+    @Test("written and loaded pages are cached, and dropped ones are not")
+    func probes() throws {
+        let directory = try TemporaryDirectory()
+        let opened = try PosixFileSystem().open(directory.file("records"), .createNew)
+        let file = try #require(opened as? PosixFile)
+        // More pages than one call of mincore takes.
+        let all: Range<Int64> = 0..<(5 << 20)
+        try file.write([BufferSlice(IOBuffer(byteCount: all.count))], at: 0)
+        #expect(file.isCached(all) && file.isCached(4097..<4098) && !file.isCached(1..<(9 << 20)))
+        #expect(!PageResidency.wouldWait(forEndsOf: all, of: file.descriptor))
+        try file.sync(.data)
+        file.advise(.dontNeed, all)
+        // tmpfs has no disk to drop pages to.
+        if file.isCached(all) { return }
+        #expect(try !file.map(byteCount: all.count, .read).isCached(byteCount: all.count))
+        #expect(try file.loadIntoCache(100..<300_000))
+        #expect(file.isCached(100..<300_000) && !file.isCached((4 << 20)..<(5 << 20)))
+    }
+}
