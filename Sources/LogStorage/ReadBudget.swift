@@ -5,12 +5,13 @@ internal import Synchronization
 public final class ReadBudget: Sendable {
     // MARK: The disk
 
-    /// The bytes of one read beside appends: a synced write waits behind no more than these.
+    /// The bytes of one read beside appends: a synced write waits behind no more than these. For larger
+    /// reads `File.loadIntoCache` does not suppress the kernel's read-ahead.
     static let sharedPieceByteCount: Int64 = 256 << 10
     /// The bytes of one read of an idle directory.
     static let idlePieceByteCount: Int64 = 4 << 20
     /// Beside appends, each read is followed by a pause of this multiple of its duration.
-    static let pauseFactor: UInt64 = 2
+    static let pauseFactor: UInt64 = 1
     /// The longest pause, so that one stalled read does not stop a backfill for even longer.
     static let longestPauseNanoseconds: UInt64 = 50_000_000
     /// How long after an append the limits apply.

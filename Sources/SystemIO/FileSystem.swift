@@ -147,19 +147,20 @@ extension File {
         }
     }
 
-    /// Reads exactly `range` into the page cache, and waits for it.
+    /// Reads `range` into the page cache, and waits for it. Up to 256 KiB, exactly that range is read. A
+    /// larger one uses the kernel's read-ahead, which is faster but queues further reads at the disk.
     /// - Returns: false if it is not all cached afterwards, because memory is short or the file ends earlier.
     public func loadIntoCache(_ range: Range<Int64>) throws(IOError) -> Bool {
         if range.isEmpty { return true }
-        // Unlike a read, the advice copies nothing and starts no further read-ahead. The kernel may shorten
-        // it to the device's read-ahead size, so it is given in steps.
-        for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.bytesPerAdvice) {
-            advise(.willNeed, start..<min(start + Int64(Self.bytesPerAdvice), range.upperBound))
+        if range.count <= 2 * Self.bytesPerAdvice {
+            // The kernel may shorten the advice to the device's read-ahead size, so it is given in steps.
+            for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.bytesPerAdvice) {
+                advise(.willNeed, start..<min(start + Int64(Self.bytesPerAdvice), range.upperBound))
+            }
+            _ = try read(into: IOBuffer(byteCount: 1), 0..<1, at: range.upperBound - 1)
+            // Otherwise an earlier page is still in flight or has failed, or the advice was ignored.
+            if isCached(range) { return true }
         }
-        let byte = IOBuffer(byteCount: 1)
-        _ = try read(into: byte, 0..<1, at: range.upperBound - 1)
-        if isCached(range) { return true }
-        // An earlier page is still in flight or has failed, or the advice was ignored.
         let buffer = IOBuffer(byteCount: min(range.count, Self.bytesPerAdvice))
         for start in stride(from: range.lowerBound, to: range.upperBound, by: buffer.byteCount) {
             _ = try read(into: buffer, 0..<min(buffer.byteCount, Int(range.upperBound - start)), at: start)

@@ -19,7 +19,8 @@ struct PageResidencyTests {
         // tmpfs has no disk to drop pages to.
         if file.isCached(all) { return }
         #expect(try !file.map(byteCount: all.count, .read).isCached(byteCount: all.count))
-        #expect(try file.loadIntoCache(100..<300_000))
-        #expect(file.isCached(100..<300_000) && !file.isCached((4 << 20)..<(5 << 20)))
+        #expect(try file.loadIntoCache(100..<200_000))
+        #expect(file.isCached(100..<200_000) && !file.isCached((4 << 20)..<(5 << 20)))
+        #expect(try file.loadIntoCache(all) && !file.loadIntoCache((4 << 20)..<(9 << 20)))
     }
 }

@@ -38,6 +38,8 @@ final class ClusterSimulation {
     private(set) var eventCount = 0
     /// How often a read has waited for a load from the disk.
     var loadCount = 0
+    /// A planted bug: reads assume that what was cached once is cached still.
+    var trustsPageCache = false
     private(set) var failure: String?
     private(set) var isCalm = false
 

@@ -58,6 +58,18 @@ struct ClusterSimulationTests {
         Issue.record("the loss was not found")
     }
 
+    @Test("a fetch that reads evicted pages on its lane is found")
+    func evictedPages() throws {
+        for seed in 1...20 as ClosedRange<UInt64> {
+            let simulation = try ClusterSimulation(seed: seed, faults: [.pause])
+            simulation.trustsPageCache = true
+            guard let failure = simulation.run(faultMilliseconds: 1500) else { continue }
+            #expect(failure.contains("a fetch has"), "seed \(seed)")
+            return
+        }
+        Issue.record("the read was not found")
+    }
+
     @Test("a seed runs in the same way again")
     func replay() throws {
         #expect(dmq_hashing_is_stable() != 0)

@@ -20,6 +20,7 @@ final class SimulatedMemoryPressure {
 
     /// Its loads are events of the simulation.
     static func reader(_ process: LaneProcess) -> ColdReader {
+        let trust = process.simulation.trustsPageCache ? UInt64.max / 4 : trustNanoseconds
         nonisolated(unsafe) weak let process = process
         return ColdReader(
             submit: { _, job in
@@ -27,7 +28,7 @@ final class SimulatedMemoryPressure {
                 simulation.loadCount += 1
                 simulation.schedule(after: simulation.random.next() % 5_000_000) { process?.run(job) }
                 return true
-            }, trustNanoseconds: trustNanoseconds, takesPauses: false)
+            }, trustNanoseconds: trust, takesPauses: false)
     }
 
     init(_ disk: SimulatedDisk, _ process: LaneProcess, _ lanes: BrokerLanes) {
