@@ -114,6 +114,10 @@ public protocol File: AnyObject, Sendable {
 
     func advise(_ advice: AccessAdvice, _ range: Range<Int64>)
 
+    /// Whether the page cache has all of `range`, so that a read does not wait for the disk. True if that
+    /// cannot be found out.
+    func isCached(_ range: Range<Int64>) -> Bool
+
     /// Writes modified pages back, then drops the page cache from `position` on, so that reads show what the
     /// disk has. Linux keeps the pages of a failed write-back and marks them clean: they stay readable, but
     /// no later sync writes them. Makes nothing durable. The file must not be mapped.
@@ -146,6 +150,29 @@ extension File {
         }
     }
 
+    /// Reads `range` into the page cache, and waits for it. Up to 256 KiB, exactly that range is read. A
+    /// larger one uses the kernel's read-ahead, which is faster but queues further reads at the disk.
+    /// - Returns: false if it is not all cached afterwards, because memory is short or the file ends earlier.
+    public func loadIntoCache(_ range: Range<Int64>) throws(IOError) -> Bool {
+        if range.isEmpty { return true }
+        if range.count <= 2 * Self.bytesPerAdvice {
+            // The kernel may shorten the advice to the device's read-ahead size, so it is given in steps.
+            for start in stride(from: range.lowerBound, to: range.upperBound, by: Self.bytesPerAdvice) {
+                advise(.willNeed, start..<min(start + Int64(Self.bytesPerAdvice), range.upperBound))
+            }
+            _ = try read(into: IOBuffer(byteCount: 1), 0..<1, at: range.upperBound - 1)
+            // Otherwise an earlier page is still in flight or has failed, or the advice was ignored.
+            if isCached(range) { return true }
+        }
+        let buffer = IOBuffer(byteCount: min(range.count, Self.bytesPerAdvice))
+        for start in stride(from: range.lowerBound, to: range.upperBound, by: buffer.byteCount) {
+            _ = try read(into: buffer, 0..<min(buffer.byteCount, Int(range.upperBound - start)), at: start)
+        }
+        return isCached(range)
+    }
+
+    /// The default read-ahead size of Linux.
+    private static var bytesPerAdvice: Int { 128 << 10 }
     private static var bytesPerWrite: Int64 { 1 << 20 }
 }
 

@@ -41,6 +41,7 @@ extension NodeMetrics {
         }
         writeDirectories(&writer)
         writeJournals(&writer)
+        writeColdReads(&writer)
         var syncTimes: [String: HistogramTable] = [:]
         for (path, times) in lanes.flatMap(\.syncTimes) {
             let none = HistogramTable(rowCount: 1, bounds: times.bounds)
@@ -79,6 +80,20 @@ extension NodeMetrics {
         write("dmq_journal_checkpoints_total", .counter, "times that space in a journal was freed") {
             $0.checkpointCount
         }
+    }
+
+    private func writeColdReads(_ writer: inout some MetricWriter) {
+        let reads = total.coldReads
+        writer.write(
+            "dmq_log_cold_reads_total", .counter, "loads of log data that was not in the page cache",
+            reads.count)
+        writer.write(
+            "dmq_log_cold_read_bytes_total", .counter, "bytes that they have read from disks", reads.byteCount
+        )
+        writer.write(
+            "dmq_log_blocking_reads_total", .counter,
+            "reads that a lane did itself because memory or threads were short",
+            reads.blockingCount)
     }
 
     private func writeDirectories(_ writer: inout some MetricWriter) {

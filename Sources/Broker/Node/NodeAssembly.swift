@@ -48,6 +48,8 @@ final class NodeAssembly: @unchecked Sendable {
         /// Runs jobs of the start, side by side if it can, and returns when all have ended.
         let runJobs: ([@Sendable () -> Void]) -> Void
         let journalOptions: JournalOptions
+        /// Nil: `workers` do the reads.
+        var coldReader: ColdReader?
     }
 
     let configuration: BrokerConfiguration
@@ -118,7 +120,8 @@ final class NodeAssembly: @unchecked Sendable {
                 seed: SystemRandom.seed())
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
-                peers: peers, topicNumbers: lanes.topicNumbers, logger: logger)
+                peers: peers, topicNumbers: lanes.topicNumbers,
+                coldReader: platform.coldReader ?? .on(platform.workers), logger: logger)
             let broker = BrokerLane(core, logLane: logLane, siblings: lanes, shared)
             try broker.attach()
             lanes.add(broker)
