@@ -108,7 +108,7 @@ final class BatchFileCheck {
             return nil
         }
         counts.recordCount += Int64(header.recordCount)
-        if let fault = fault(in: batch, header) {
+        if let fault = Self.fault(in: batch, header, decompressor) {
             try damage(header, position, fault)
             return nil
         }
@@ -122,7 +122,9 @@ final class BatchFileCheck {
     }
 
     /// What is wrong with the records of a batch; nil when nothing is.
-    private func fault(in batch: BufferSlice, _ header: RecordBatchHeader) -> String? {
+    static func fault(in batch: BufferSlice, _ header: RecordBatchHeader, _ decompressor: Decompressor)
+        -> String?
+    {
         do throws(RecordBatchError) {
             let summary = try RecordBatch.validateRecords(
                 batch.bytes, header: header, decompressor: decompressor, requireConsecutiveOffsets: false)

@@ -22,9 +22,12 @@ enum DumpCommand {
                 "records from a time on, one JSON object a line"),
             CommandExample(
                 "dmq-dump-log --verify /var/lib/dmq", "checks every file, every batch, every record"),
+            CommandExample(
+                "dmq-dump-log /var/lib/dmq/dmq-journal-0", "a journal's frames, entries and batches"),
         ],
         notes: [
             "Positions are bytes from the beginning of a file; times are milliseconds since 1970, UTC.",
+            "--verify counts records that are only in a journal as damage. The next start restores them.",
             "Exit status: 0 nothing is damaged, 1 something is, 2 used wrongly or a path cannot be read.",
         ])
 

@@ -10,6 +10,7 @@ enum DumpFileKind: Equatable {
     case producerSnapshot(LogFileName)
     /// Batches that are no segment: a snapshot of the cluster's metadata.
     case metadataSnapshot
+    case journal
     case leaderEpochs
     case offsetCheckpoint
     case partitionMetadata
@@ -40,6 +41,8 @@ enum DumpFileKind: Equatable {
         default:
             if name.hasSuffix(".checkpoint") {
                 self = .metadataSnapshot
+            } else if LogLayout.isJournal(name) {
+                self = .journal
             } else if name.hasSuffix(LogLayout.temporarySuffix) || name.hasPrefix("recycled-") {
                 self = .ignored
             } else {

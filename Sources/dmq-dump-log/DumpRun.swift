@@ -62,6 +62,9 @@ struct DumpRun {
                 let dump = LogDump(options, fileSystem, output, reportsDamage: !options.verifies)
                 try dump.show(path, extent: extent, indexes: nil, &progress)
             }
+        case .file(let path, .journal):
+            var dump = JournalDump(path, options, fileSystem, output)
+            try dump.run(counts)
         case .file(let path, let kind):
             counts.fileCount += 1
             try StateFileDump(path, kind, fileSystem, output, isSilent: options.verifies).show()
@@ -101,6 +104,10 @@ struct DumpRun {
     }
 
     private func summarise(_ counts: VerifiedCounts, itemCount: Int) throws(IOError) {
+        let journals = [
+            DumpField("journals", counts.journalCount),
+            DumpField("recordsOnlyInJournals", counts.recordsOnlyInJournals),
+        ]
         try output.write(
             DumpLine(
                 "summary", "",
@@ -112,7 +119,7 @@ struct DumpRun {
                     DumpField("damagedByteCount", output.damagedByteCount),
                     DumpField("unreadable", output.unreadableCount),
                     DumpField("clean", output.exitStatus == 0),
-                ]))
+                ] + (counts.journalCount > 0 ? journals : [])))
     }
 }
 
@@ -140,4 +147,6 @@ final class VerifiedCounts {
     var batchCount = 0
     var recordCount: Int64 = 0
     var entryCount = 0
+    var journalCount = 0
+    var recordsOnlyInJournals: Int64 = 0
 }

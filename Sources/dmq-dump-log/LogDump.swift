@@ -50,10 +50,26 @@ struct LogDump {
             try DumpFailure.writing { () throws(IOError) in
                 try output.write(Self.line(header, position, path))
             }
-            if options.printsRecords || header.attributes.isControl {
-                try showRecords(header, position, reader, topic)
+            if showsRecords(of: header) {
+                let batch = try DumpFailure.reading { () throws(IOError) in
+                    try reader.batch(header, at: position)
+                }
+                if let batch { try showRecords(batch, header, position, path, topic) }
             }
         }
+    }
+
+    /// Shows a batch that is in memory, and whose checksum is correct.
+    func show(
+        _ batch: BufferSlice, _ header: RecordBatchHeader, at position: Int64, in path: String,
+        _ topic: InternalTopic?
+    ) throws(DumpFailure) {
+        try DumpFailure.writing { () throws(IOError) in try output.write(Self.line(header, position, path)) }
+        if showsRecords(of: header) { try showRecords(batch, header, position, path, topic) }
+    }
+
+    private func showsRecords(of header: RecordBatchHeader) -> Bool {
+        options.printsRecords || header.attributes.isControl
     }
 
     /// Says what a scan met besides batches.
@@ -109,10 +125,9 @@ struct LogDump {
     // MARK: Records
 
     private func showRecords(
-        _ header: RecordBatchHeader, _ position: Int64, _ reader: SegmentReader, _ topic: InternalTopic?
+        _ batch: BufferSlice, _ header: RecordBatchHeader, _ position: Int64, _ path: String,
+        _ topic: InternalTopic?
     ) throws(DumpFailure) {
-        let batch = try DumpFailure.reading { () throws(IOError) in try reader.batch(header, at: position) }
-        guard let batch else { return }
         var outputFailure: IOError?
         do throws(RecordBatchError) {
             var cursor = try RecordCursor(batch.bytes, header: header, decompressor: decompressor)
@@ -120,7 +135,7 @@ struct LogDump {
                 let record = Record(view)
                 guard isDue(record) else { continue }
                 do throws(IOError) {
-                    try output.write(line(record, header, reader.path, topic))
+                    try output.write(line(record, header, path, topic))
                 } catch {
                     outputFailure = error
                 }
@@ -129,7 +144,7 @@ struct LogDump {
             guard reportsDamage else { return }
             try DumpFailure.writing { () throws(IOError) in
                 try output.damage(
-                    reader.path, position: position, byteCount: Int64(header.byteCount), error.description)
+                    path, position: position, byteCount: Int64(header.byteCount), error.description)
             }
         }
         if let outputFailure { throw .output(outputFailure) }

@@ -99,7 +99,7 @@ struct StateFileDump {
                 throw .malformed(path: path, line: nil, reason: "the file is not JSON")
             }
             return [line("quorumState", [DumpField("content", .json(json))])]
-        case .segment, .metadataSnapshot, .ignored, .unknown: return []
+        case .segment, .metadataSnapshot, .journal, .ignored, .unknown: return []
         }
     }
 
