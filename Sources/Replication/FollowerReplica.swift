@@ -9,8 +9,9 @@ internal import SystemIO
 public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     public private(set) var log: PartitionLog
     public private(set) var assignment: PartitionAssignment
-    /// Asks the leader; nil while there is none.
-    weak var fetcher: ReplicaFetcher?
+    /// Asks the leader; nil while there is none. Cleared by the fetcher's `deinit`, which is cheaper than a
+    /// weak reference; see `ObserverRelay`.
+    unowned var fetcher: ReplicaFetcher?
     /// What the fetcher remembers of this partition.
     var fetchState = FetchState()
     /// What the leader of this epoch has said last, to be followed once the records are written.
@@ -23,11 +24,12 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var hasFetched = false
     /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
     var hasStaleHighWatermark = false
+    private lazy var observer = ObserverRelay(to: self)
 
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
         self.assignment = assignment
-        log.observer = self
+        log.observer = observer
         // What recovery found above the recovery point may not be on the disk yet.
         if isSynced { log.requestSync() }
     }
@@ -90,7 +92,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     func move(to log: PartitionLog) {
         self.log.observer = nil
         self.log = log
-        log.observer = self
+        log.observer = observer
         fetcher?.note(self)
     }
 

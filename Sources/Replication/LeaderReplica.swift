@@ -282,19 +282,3 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         for entry in lost { entry.waiter.appendFinished(part: entry.part, error: error) }
     }
 }
-
-/// Observes a log for the replica that owns the relay. A log refers to its observer weakly, and the runtime
-/// counts all references to such an object in a side table, at three times the cost.
-private final class ObserverRelay: PartitionLogObserver {
-    private unowned let replica: LeaderReplica
-
-    init(to replica: LeaderReplica) { self.replica = replica }
-
-    var defersPurging: Bool { replica.defersPurging }
-
-    func logAdvanced(_ log: PartitionLog) { replica.logAdvanced(log) }
-
-    func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
-        replica.logLostAppends(log, from: offset, because: error)
-    }
-}

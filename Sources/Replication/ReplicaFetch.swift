@@ -91,6 +91,9 @@ public struct FetchedPartition: Sendable {
         self.logStartOffset = logStartOffset
         self.result = result
     }
+
+    /// Whether the answer is no error, and has no records.
+    var isWithoutRecords: Bool { if case .records(nil) = result { true } else { false } }
 }
 
 /// Why a leader gave no records of a partition.

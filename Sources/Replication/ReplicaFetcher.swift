@@ -80,6 +80,8 @@ final class ReplicaFetcher {
         self.context = context
     }
 
+    deinit { for replica in replicas.values { replica.fetcher = nil } }
+
     var isEmpty: Bool { replicas.isEmpty }
 
     // MARK: Partitions
@@ -216,6 +218,7 @@ final class ReplicaFetcher {
                 partitions.append(replica.fetchState.ask(replica))
             }
         } else {
+            partitions.reserveCapacity(noted.count)
             for replica in noted
             where isActive(replica)
                 && replica.fetchState.hasChanges(of: replica, since: replica.fetchState.session)
@@ -336,8 +339,9 @@ final class ReplicaFetcher {
         _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
         _ now: Duration
     ) {
-        note(replica)
         let log = replica.log
+        // Half of the answers bring only a high watermark, which changes nothing that the leader has to know.
+        if !fetched.isWithoutRecords || fetched.logStartOffset > log.logStartOffset { note(replica) }
         guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.topicID == replica.topicID,
             asked.fetchOffset == log.logEndOffset,
             replica.fetchState.retryTime == nil || replica.fetchState.isThrottled

@@ -361,7 +361,13 @@ public final class ReplicaManager {
 
     /// When `takeEffects` may have something to hand out although nothing has happened: a fetch that failed
     /// is sent again then. Nil: never. `tick` looks for that too, but not as often.
-    public var nextEffectTime: Duration? { fetchers.lazy.compactMap(\.nextTime).min() }
+    public var nextEffectTime: Duration? {
+        var next: Duration?
+        for fetcher in fetchers {
+            if let time = fetcher.nextTime { next = min(next ?? time, time) }
+        }
+        return next
+    }
 
     /// The controller has answered a proposal, or has not.
     public func finish(_ proposal: InSyncProposal, _ outcome: InSyncOutcome, now: Duration) {

@@ -19,8 +19,8 @@ protocol ConnectionOwner: AnyObject {
     func connectionClosed(_ connection: Connection, _ reason: CloseReason, wasOpen: Bool)
 }
 
-/// A TCP connection that carries length-prefixed frames. One lane (event-loop thread) owns it for its whole
-/// life.
+/// A TCP connection that carries length-prefixed frames. One lane (event-loop thread) owns the object for
+/// its whole life; `ResponseTicket.moveConnection` passes the socket to a new object on another lane.
 ///
 /// | phase | what the connection does | the phase ends when |
 /// | --- | --- | --- |
@@ -122,6 +122,15 @@ public final class Connection: @unchecked Sendable {
         if isConnecting { frameBegan = lane.now }
     }
 
+    /// Continues a connection that has moved here from another lane. Call `resume(with:)` to start it.
+    convenience init(_ moved: MovedConnection, on lane: Lane, _ owner: any ConnectionOwner) {
+        self.init(moved.socket, on: lane, owner, isConnecting: false, security: moved.security)
+        phase = .open
+        session = moved.session
+        decoder = moved.decoder
+        context = moved.context
+    }
+
     /// The local address of the socket; nil once the connection is closed.
     public var localAddress: SocketAddress? { isClosed ? nil : try? socket?.localAddress() }
 
@@ -141,16 +150,43 @@ public final class Connection: @unchecked Sendable {
 
     /// Registers the connection with its lane and the network back end, and waits for the socket.
     func begin() {
+        lane.counters.connectionsOpened.add(1)
+        socket?.apply(settings.socket)
+        guard register() else { return }
+        if phase == .connecting { awaitWritable() } else { awaitReadable(isMoreNeeded: false) }
+    }
+
+    /// Registers a connection that has moved here, and handles the request that it has brought.
+    func resume(with frame: BufferSlice) {
+        guard register() else { return }
+        if let session { noteSecured(session) }
+        owner?.frameArrived(frame, self)
+        noteResumable()
+    }
+
+    /// - Returns: false if the back end has refused the socket; the connection is closed then.
+    private func register() -> Bool {
         lane.add(self)
-        guard let socket else { return }
-        socket.apply(settings.socket)
+        guard let socket else { return false }
         do {
             channel = try lane.backend.add(socket, self)
+            return true
         } catch {
             close(.failed(error.errno))
-            return
+            return false
         }
-        if phase == .connecting { awaitWritable() } else { awaitReadable(isMoreNeeded: false) }
+    }
+
+    /// Ends this object like `close`, but leaves the socket and the TLS session open for another lane, and
+    /// does not tell the owner.
+    func detach() -> MovedConnection? {
+        guard let socket else { return nil }
+        let moved = MovedConnection(
+            socket: socket, security: security, session: session, decoder: decoder, context: context.take())
+        session = nil
+        owner = nil
+        close(.requested("moved to another lane"))
+        return moved
     }
 
     /// Closes the connection immediately. Unsent bytes are discarded.

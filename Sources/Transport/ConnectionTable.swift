@@ -40,7 +40,6 @@ extension Lane {
     func add(_ connection: Connection) {
         connections.add(connection)
         counters.connections.add(1)
-        counters.connectionsOpened.add(1)
         sweep(by: connection.deadline)
         if isDraining { _ = submit { connection.drain() } }
     }

@@ -59,6 +59,7 @@ public final class Listener: @unchecked Sendable {
         let sides = lanes.lanes.map { lane in
             ListenerSide(lane, configuration, limits, log, makeHandler)
         }
+        ListenerSide.link(sides)
         acceptor = Acceptor(
             socket, name: configuration.name, sides: sides, on: lanes.laneForAccepting(), limits, log)
     }
@@ -241,6 +242,10 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
     private var handler: (any FrameHandler)?
     /// Connections that the HTTP server has adopted. Those with TLS stay open here to relay its bytes.
     private var adopted: Set<ObjectIdentifier> = []
+    /// All sides of the listener. Set once, before the first connection.
+    private var siblings: [Sibling] = []
+
+    private struct Sibling { weak var side: ListenerSide? }
 
     init(
         _ lane: Lane, _ configuration: ListenerConfiguration, _ limits: ConnectionLimits, _ log: Logger,
@@ -264,6 +269,20 @@ final class ListenerSide: ConnectionOwner, @unchecked Sendable {
         let connection = Connection(
             socket, on: lane, self, isConnecting: false, security: context.map { ConnectionSecurity($0) })
         connection.begin()
+    }
+
+    /// Allows connections to move between the sides of one listener.
+    static func link(_ sides: [ListenerSide]) {
+        for side in sides { side.siblings = sides.map { Sibling(side: $0) } }
+    }
+
+    /// The listener's side on another lane; nil if it is gone.
+    func sibling(on lane: Lane) -> ListenerSide? { siblings.first { $0.side?.lane === lane }?.side }
+
+    /// Continues a connection of another lane on this one, beginning with the request in `frame`.
+    func resume(_ moved: MovedConnection, with frame: BufferSlice) {
+        _ = knownHandler()
+        Connection(moved, on: lane, self).resume(with: frame)
     }
 
     /// Subtracts a closed connection from the connection counts of the lane and of `ConnectionLimits`.

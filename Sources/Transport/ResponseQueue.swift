@@ -75,6 +75,8 @@ public struct ResponseTicket: Sendable {
 struct ResponseQueue {
     private enum Place {
         case waiting
+        /// Waiting, and registered with `hold`.
+        case held(any TicketHolder, byteCount: Int)
         case completed(OutboundPayload)
         case withoutResponse
     }
@@ -82,8 +84,6 @@ struct ResponseQueue {
     private var places = Backlog<Place>()
     /// The sequence number of the oldest request in the queue.
     private var head: UInt64 = 0
-    /// The long-running requests registered with `hold`, and their memory, by sequence number.
-    private var holdings: [UInt64: (holder: any TicketHolder, byteCount: Int)] = [:]
     /// The memory of responses that wait for an earlier one, plus the memory registered with `hold`.
     private(set) var memoryByteCount = 0
 
@@ -103,15 +103,18 @@ struct ResponseQueue {
     /// Registers request number `sequence` as long-running, with the memory that it occupies and the object
     /// to notify if the connection closes. Does nothing if the response is already complete.
     mutating func hold(_ sequence: UInt64, _ holder: any TicketHolder, byteCount: Int) {
-        guard sequence >= head, case .waiting = places[Int(sequence - head)] else { return }
-        letGo(sequence)
-        holdings[sequence] = (holder, byteCount)
-        memoryByteCount += byteCount
+        guard sequence >= head, let known = heldByteCount(Int(sequence - head)) else { return }
+        places[Int(sequence - head)] = .held(holder, byteCount: byteCount)
+        memoryByteCount += byteCount - known
     }
 
-    private mutating func letGo(_ sequence: UInt64) {
-        if holdings.isEmpty { return }
-        memoryByteCount -= holdings.removeValue(forKey: sequence)?.byteCount ?? 0
+    /// The memory that is registered for the request in slot `number`; nil if its response is complete.
+    private func heldByteCount(_ number: Int) -> Int? {
+        switch places[number] {
+        case .waiting: 0
+        case .held(_, let byteCount): byteCount
+        case .completed, .withoutResponse: nil
+        }
     }
 
     /// Completes the response to request `sequence`. Traps if it was already completed.
@@ -123,10 +126,10 @@ struct ResponseQueue {
             sequence >= head && sequence - head < UInt64(places.count),
             "response \(sequence) is completed for a second time")
         let number = Int(sequence - head)
-        guard case .waiting = places[number] else {
+        guard let held = heldByteCount(number) else {
             invariantFailed("response \(sequence) is completed for a second time")
         }
-        letGo(sequence)
+        memoryByteCount -= held
         if number == 0 {
             _ = places.removeFirst()
             head += 1
@@ -141,7 +144,7 @@ struct ResponseQueue {
     mutating func takeNext() -> OutboundPayload? {
         while let first = places.first {
             switch first {
-            case .waiting: return nil
+            case .waiting, .held: return nil
             case .completed(let payload):
                 _ = places.removeFirst()
                 head += 1
@@ -158,10 +161,13 @@ struct ResponseQueue {
     /// Empties the queue when the connection closes.
     /// - Returns: the long-running requests, which the caller must notify of the close.
     mutating func removeAll() -> [any TicketHolder] {
-        defer { holdings = [:] }
+        var holders: [any TicketHolder] = []
+        for number in 0..<places.count {
+            if case .held(let holder, _) = places[number] { holders.append(holder) }
+        }
         head += UInt64(places.count)
         places.removeAll()
         memoryByteCount = 0
-        return holdings.values.map(\.holder)
+        return holders
     }
 }

@@ -96,6 +96,18 @@ struct ReplicaFetcherTests {
         #expect(replica.log.logStartOffset == Offset(1))
     }
 
+    @Test("after an answer without records, a poll names the partition only if its log start has moved")
+    func answersWithoutRecords() throws {
+        let follower = try FollowerFixture()
+        _ = try follower.follow()
+        follower.answer(try follower.poll(), follower.records(3, at: 0))
+        follower.answer(try follower.poll(), .records(nil), highWatermark: 3)
+        let poll = try follower.poll()
+        #expect(poll.partitions.isEmpty)
+        follower.answer(poll, .records(nil), highWatermark: 3, logStart: 2)
+        #expect(try follower.poll().partitions.map(\.logStartOffset) == [Offset(2)])
+    }
+
     @Test("a poll waits for the sync of the records before, and reports it")
     func waitsForSync() throws {
         let follower = try FollowerFixture()

@@ -30,12 +30,13 @@ final class ScriptedHandler: FrameHandler {
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) { closed(connection, reason) }
 }
 
-/// A listener on one lane that the test turns by hand: nothing happens but in `turn`, and the clock stands
+/// A listener on lanes that the test turns by hand: nothing happens but in `turn`, and the clock stands
 /// still but for `advance`.
 final class HandTurnedServer {
     let clock = SimulatedClock()
     let sink = RecordingLogSink()
-    let lane: Lane
+    let lanes: [Lane]
+    var lane: Lane { lanes[0] }
     let listener: Listener
     let handler: ScriptedHandler
 
@@ -43,17 +44,17 @@ final class HandTurnedServer {
         _ backend: NetworkChoice, settings: TransportSettings = TransportSettings(),
         limits: ConnectionLimits.Settings = ConnectionLimits.Settings(),
         http: (any HTTPHandler)? = nil, tls: TLSKeys? = nil, requestMemory: Int = 64 << 20,
-        responseMemory: Int = 64 << 20,
+        responseMemory: Int = 64 << 20, laneCount: Int = 1,
         _ handler: ScriptedHandler = ScriptedHandler()
     ) throws {
         self.handler = handler
-        var laneSettings = LaneSettings(laneCount: 1)
+        var laneSettings = LaneSettings(laneCount: laneCount)
         laneSettings.backend = backend
         laneSettings.requestMemoryByteCount = requestMemory
         laneSettings.responseMemoryByteCount = responseMemory
         let group = try LaneGroup(
             laneSettings, longestFrame: settings.maximumFrameByteCount, timeSource: clock, log: sink.logger())
-        lane = group.lanes[0]
+        lanes = Array(group.lanes)
         let configuration = ListenerConfiguration(
             name: "TEST", address: SocketAddress(.ipv4Loopback, port: 0), settings: settings, http: http,
             tls: tls)
@@ -67,12 +68,12 @@ final class HandTurnedServer {
 
     deinit {
         listener.stopAccepting()
-        lane.drain(milliseconds: 0)
+        for lane in lanes { lane.drain(milliseconds: 0) }
         turn()
         turn()
     }
 
-    func turn() { lane.turn(waitNanoseconds: 0) }
+    func turn() { for lane in lanes { lane.turn(waitNanoseconds: 0) } }
 
     /// Nothing comes of so many turns any more.
     struct Stuck: Error {}
@@ -81,7 +82,7 @@ final class HandTurnedServer {
     func turn(until condition: () throws -> Bool) throws {
         var left = 10_000
         while try !condition() {
-            lane.turn(waitNanoseconds: 1_000_000)
+            for lane in lanes { lane.turn(waitNanoseconds: 1_000_000) }
             left -= 1
             if left == 0 { throw Stuck() }
         }

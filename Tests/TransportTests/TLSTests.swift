@@ -96,6 +96,23 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
+    @Test("a connection takes its TLS session along to another lane", arguments: NetworkChoice.backEnds)
+    func moves(_ backend: NetworkChoice) throws {
+        let keys = try keys.get()
+        let server = try HandTurnedServer(backend, tls: try keys.server(), laneCount: 2)
+        server.answerOnNamedLanes()
+        let delegate = Delegate()
+        let channel = try RPCChannel(
+            to: server.listener.address, on: server.lane, security: try keys.security(), delegate: delegate)
+        for (number, lane) in ([1, 1, 0, 1] as [UInt8]).enumerated() {
+            channel.send(payload([lane]))
+            try server.turn { delegate.frames.count > number || delegate.reason != nil }
+            #expect(delegate.frames.last == [lane, lane])
+        }
+        channel.close()
+        try server.turn { server.lanes.allSatisfy { $0.connections.count == 0 } }
+    }
+
     @Test(
         "parts of files and bytes arrive in their order while the receiver is slow",
         arguments: NetworkChoice.backEnds)

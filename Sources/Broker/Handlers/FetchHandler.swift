@@ -4,6 +4,7 @@ internal import LogStorage
 internal import RecordFormat
 internal import Security
 internal import SystemIO
+internal import Transport
 
 /// Fetch: records out of partitions.
 enum FetchHandler {
@@ -30,6 +31,7 @@ enum FetchHandler {
             into: &request, from: frame.bytes, maximumElementCount: limit, names: context.broker.memory.names)
         guard QuorumMemberHandlers.isOfMetadata(request) else {
             context.core.name(&request.topics, version: context.version)
+            if movesConnection(request, frame, context) { return }
             return handle(request, context)
         }
         guard context.allowsOnCluster(.clusterAction) else {
@@ -38,6 +40,35 @@ enum FetchHandler {
         // The quorum needs fields that the flat request leaves out.
         let whole = try parsed.decode(FetchRequest.self, from: frame.bytes, maximumElementCount: limit)
         QuorumMemberHandlers.answer(.fetch(whole), context)
+    }
+
+    /// Each lane of a follower has a connection of its own, and with as many lanes on both brokers all its
+    /// partitions are on one lane here. The connection moves there before its session begins. Otherwise each
+    /// fetch would pass between the two lanes up to five times.
+    /// - Returns: whether the other lane handles the request.
+    private static func movesConnection(
+        _ request: FlatFetchRequest, _ frame: BufferSlice, _ context: RequestContext
+    ) -> Bool {
+        guard request.sessionEpoch == initialEpoch, request.sessionID == 0, request.replicaID >= 0,
+            context.broker.hasBegun, isFromBroker(context),
+            let lane = onlyLane(of: request, context.broker.placement)
+        else { return false }
+        return context.ticket.moveConnection(
+            to: context.broker.siblings.all[lane].core.lane, redelivering: frame)
+    }
+
+    /// The lane that owns all partitions of the request; nil if there are several, or a topic is unknown.
+    private static func onlyLane(of request: FlatFetchRequest, _ placement: PartitionPlacement) -> Int? {
+        var only: Int?
+        for topic in request.topics {
+            if topic.name.isEmpty { return nil }
+            for asked in request.partitions[topic.partitions] {
+                let lane = placement.lane(of: TopicPartition(topic: topic.name, partition: asked.index))
+                if lane != only ?? lane { return nil }
+                only = lane
+            }
+        }
+        return only
     }
 
     private static func handle(_ request: FlatFetchRequest, _ context: RequestContext) {

@@ -1,5 +1,4 @@
 internal import Base
-internal import ClusterMetadata
 internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
@@ -23,34 +22,14 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     private var timer: TimerID?
     /// Fires when a fetch is to be sent again.
     private var retry: (timer: TimerID, time: Duration)?
-    private var limits = FetchLimits()
-
-    /// What the settings say about fetches: looking them up costs more than the rest of a request.
-    private struct FetchLimits {
-        var waitMilliseconds: Int32 = 0
-        var timeoutMilliseconds: Int64 = 0
-        var minimumBytes: Int32 = 0
-        var responseBytes: Int32 = 0
-        /// Of one partition.
-        var partitionBytes: Int32 = 0
-
-        init() {}
-
-        init(_ settings: SettingValues) {
-            waitMilliseconds = Int32(clamping: settings[BrokerSettings.replicaFetchWaitMilliseconds])
-            timeoutMilliseconds = Int64(settings[BrokerSettings.replicaSocketMilliseconds])
-            minimumBytes = Int32(clamping: settings[BrokerSettings.replicaFetchMinimumBytes])
-            responseBytes = Int32(clamping: settings[BrokerSettings.replicaFetchResponseBytes])
-            partitionBytes = Int32(clamping: settings[BrokerSettings.replicaFetchMaximumBytes])
-        }
-    }
-
-    /// ReplicaState, by which the leader recognizes a restarted broker, came with version 15.
-    private static let fetchVersions: ClosedRange<Int16> = 15...FetchRequest.versions.upperBound
+    fileprivate let codec: ReplicaFetchCodec
+    /// The brokers that fetches were sent to, until the metadata of brokers change.
+    private var leaders: [PeerBroker] = []
 
     init(_ core: LaneCore, _ controller: ControllerAccess) {
         self.core = core
         self.controller = controller
+        codec = ReplicaFetchCodec(core)
     }
 
     private var now: Duration { core.monotonicTime }
@@ -87,7 +66,7 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
     /// Takes over changed settings.
     func updateSettings() {
         let settings = core.settings
-        limits = FetchLimits(settings)
+        codec.updateSettings(settings)
         core.replicas.settings.maximumLag = .milliseconds(settings[BrokerSettings.replicaLagMilliseconds])
         core.replicas.settings.fetchBackoff = .milliseconds(
             settings[BrokerSettings.replicaFetchBackoffMilliseconds])
@@ -132,98 +111,65 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
 
     // MARK: Fetches
 
+    /// Brokers have registered or left, and may have other addresses.
+    func forgetLeaders() { leaders = [] }
+
+    private func leader(_ nodeID: Int32) -> PeerBroker? {
+        if let known = leaders.first(where: { $0.id == nodeID }) { return known }
+        guard let found = core.peer(nodeID) else { return nil }
+        leaders.append(found)
+        return found
+    }
+
     private func send(_ fetch: ReplicaFetchRequest) {
-        guard let peer = core.peer(fetch.leader) else { return core.replicas.fail(fetch, now: now) }
-        let wait = fetch.kind == .poll ? limits.waitMilliseconds : 0
-        core.peers.ask(
-            request(fetch, waitMilliseconds: wait), versions: Self.fetchVersions, of: peer.id,
-            at: peer.address, fetch.kind == .poll ? .replicaFetches : .replicaProgress,
-            milliseconds: Int64(wait) + limits.timeoutMilliseconds
-        ) { [self] result in
-            switch result {
-            case .failure(let error):
-                if case .disconnected = error { leaderLost(fetch.leader) }
-                core.replicas.fail(fetch, now: now)
-            case .success(let answer):
-                if core.lostBrokers.remembers(fetch.leader) { leaderAnswered(fetch.leader) }
-                core.replicas.handleFetchResponse(response(answer, to: fetch), to: fetch, now: now)
-            }
-        }
+        guard let peer = leader(fetch.leader) else { return core.replicas.fail(fetch, now: now) }
+        core.peers.send(
+            ReplicaFetchExchange(fetch, brokerEpoch: core.brokerEpoch, self), to: peer.id, at: peer.address,
+            fetch.kind == .poll ? .replicaFetches : .replicaProgress)
     }
 
-    private func request(_ fetch: ReplicaFetchRequest, waitMilliseconds: Int32) -> FetchRequest {
-        let limits = limits
-        var request = FetchRequest(
-            replicaState: .init(replicaID: core.nodeID, replicaEpoch: core.brokerEpoch),
-            maxWaitMilliseconds: waitMilliseconds,
-            minBytes: limits.minimumBytes, maxBytes: limits.responseBytes,
-            sessionID: fetch.sessionID, sessionEpoch: fetch.sessionEpoch,
-            topics: fetch.partitions.grouped(by: \.topicID).map { topicID, partitions in
-                .init(
-                    topicID: topicID, partitions: partitions.map { $0.wire(byteLimit: limits.partitionBytes) }
-                )
-            },
-            forgottenTopicsData: fetch.forgotten.grouped(by: \.topicID).map { topicID, partitions in
-                .init(topicID: topicID, partitions: partitions.map(\.partition.partition))
-            })
-        request.unknownTaggedFields = [FetchNumberField.make(fetch.number)]
-        return request
+    fileprivate func handleResponse(_ frame: BufferSlice, version: Int16, to fetch: ReplicaFetchRequest) {
+        guard var response = try? codec.decode(frame, version: version) else {
+            return core.replicas.fail(fetch, now: now)
+        }
+        if core.lostBrokers.remembers(fetch.leader) { leaderAnswered(fetch.leader) }
+        core.replicas.handleFetchResponse(response, to: fetch, now: now)
+        codec.reuse(&response)
     }
 
-    private func response(
-        _ answer: Answer<FetchResponse>, to fetch: ReplicaFetchRequest
-    ) -> ReplicaFetchResponse {
-        let body = answer.body
-        if body.errorCode != .none {
-            return ReplicaFetchResponse(sessionID: 0, isSessionLost: true, partitions: [])
-        }
-        var partitions: [FetchedPartition] = []
-        for topic in body.responses {
-            guard let name = core.metadata.topics[topic.topicID]?.name else { continue }
-            for data in topic.partitions {
-                core.metrics.noteReplicated(receivedByteCount: data.records?.range?.count ?? 0)
-                partitions.append(
-                    FetchedPartition(
-                        partition: TopicPartition(topic: name, partition: data.partitionIndex),
-                        highWatermark: data.highWatermark, logStartOffset: data.logStartOffset,
-                        result: FetchedPartition.Result(data, in: answer.frame)))
-            }
-        }
-        return ReplicaFetchResponse(sessionID: body.sessionID, partitions: partitions)
+    fileprivate func handleFailure(_ error: LinkError, of fetch: ReplicaFetchRequest) {
+        if case .disconnected = error { leaderLost(fetch.leader) }
+        core.replicas.fail(fetch, now: now)
     }
 }
 
-extension ReplicaFetchPartition {
-    fileprivate func wire(byteLimit: Int32) -> FetchRequest.FetchPartition {
-        var result = FetchRequest.FetchPartition(
-            partition: partition.partition, currentLeaderEpoch: currentLeaderEpoch, fetchOffset: fetchOffset,
-            lastFetchedEpoch: lastFetchedEpoch, logStartOffset: logStartOffset,
-            partitionMaxBytes: wantsRecords ? byteLimit : 0)
-        result.unknownTaggedFields = [SyncedEndOffsetField.make(syncedEndOffset)]
-        return result
-    }
-}
+/// A follower's fetch on its way. Not a `TypedExchange`, whose generic code and generated messages cost more
+/// than appending a small batch.
+private final class ReplicaFetchExchange: Exchange {
+    private let fetch: ReplicaFetchRequest
+    private let brokerEpoch: Int64
+    private let messenger: ReplicaMessenger
 
-extension FetchedPartition.Result {
-    /// - Parameter frame: holds the record batches, which are retained without a copy.
-    fileprivate init(_ data: FetchResponse.PartitionData, in frame: BufferSlice) {
-        switch data.errorCode {
-        case .none where data.divergingEpoch.epoch >= 0:
-            self = .diverging(
-                DivergingEpoch(
-                    epoch: LeaderEpoch(data.divergingEpoch.epoch), endOffset: data.divergingEpoch.endOffset))
-        case .none:
-            guard let range = data.records?.range, !range.isEmpty else {
-                self = .records(nil)
-                return
-            }
-            let start = frame.range.lowerBound + range.lowerBound
-            self = .records(BufferSlice(frame.buffer, start..<(start + range.count)))
-        case .offsetOutOfRange: self = .failed(.offsetOutOfRange)
-        case .fencedLeaderEpoch: self = .failed(.fencedLeaderEpoch)
-        default: self = .failed(.other)
-        }
+    init(_ fetch: ReplicaFetchRequest, brokerEpoch: Int64, _ messenger: ReplicaMessenger) {
+        self.fetch = fetch
+        self.brokerEpoch = brokerEpoch
+        self.messenger = messenger
+        super.init(
+            .fetch, FollowerFetchRequest.versions,
+            milliseconds: messenger.codec.timeoutMilliseconds(of: fetch.kind))
     }
+
+    override func encode(into writer: inout MessageWriter, clientID: String) throws(ProtocolError) {
+        try messenger.codec.encode(
+            fetch, brokerEpoch: brokerEpoch, into: &writer, version: version, correlationID: correlationID,
+            clientID: clientID)
+    }
+
+    override func succeed(_ frame: BufferSlice, from node: String) {
+        messenger.handleResponse(frame, version: version, to: fetch)
+    }
+
+    override func fail(_ error: LinkError) { messenger.handleFailure(error, of: fetch) }
 }
 
 extension InSyncOutcome {

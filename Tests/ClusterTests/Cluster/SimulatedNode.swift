@@ -95,6 +95,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         let sides = process.lanes.map { lane in
             ListenerSide(lane, configuration, limits, logger, assembly.routers(listener: Self.listener))
         }
+        ListenerSide.link(sides)
         var next = 0
         process.accept = { socket in
             let side = sides[next % sides.count]
