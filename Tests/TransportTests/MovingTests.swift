@@ -46,8 +46,8 @@ struct MovingTests {
             try server.turn { server.lanes.allSatisfy { $0.connections.count == 0 } }
         }
         #expect(events == ["opened", "closed", "opened", "closed"])
-        #expect(server.lanes.map(\.counters.connectionsOpened.value).reduce(0, +) == 2)
-        #expect(server.lanes.map(\.counters.requests.value).reduce(0, +) == 8)
+        #expect(server.lanes.map { $0.counters.connectionsOpened.value }.reduce(0, +) == 2)
+        #expect(server.lanes.map { $0.counters.requests.value }.reduce(0, +) == 8)
     }
 
     @Test("a request that arrives during the move is answered after it", arguments: NetworkChoice.backEnds)
