@@ -8,8 +8,8 @@ internal import SystemIO
 /// - `LogManager.beginCheckpoint`, on the lane, collects each log's recovery point, unsynced indexes and
 ///   producer snapshot.
 /// - `syncLogs`, on any thread, syncs those indexes and snapshots.
-/// - `LogManager.applyRound`, on the lane, records the recovery points in memory. It skips logs that were
-///   truncated or closed meanwhile.
+/// - `LogManager.applyRound`, on the lane, has new leader epochs written as file work, and then records the
+///   recovery points in memory. It skips logs that were truncated or closed meanwhile.
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
@@ -20,6 +20,8 @@ public final class CheckpointRound: @unchecked Sendable {
 
     fileprivate var parts: [CheckpointPart]
     fileprivate var points: [(part: CheckpointPart, point: RecoveryPoint)] = []
+    /// The number of logs whose leader epochs are being written, plus one while `applyRound` runs.
+    fileprivate var awaitedCount = 0
     /// The error of a log that could not be checkpointed; `LogManager.finish` throws it.
     fileprivate var refusal: LogError?
     private let directories: [OpenedDirectory]
@@ -106,10 +108,9 @@ struct CheckpointPart {
 
 extension PartitionLog {
     /// Collects this log's recovery point and the files to sync before that point is checkpointed. Returns
-    /// nil if the log has never held a record, its directory is offline, or a full disk has interrupted a
-    /// truncation.
+    /// nil if the log has never held a record, its directory is offline, or a truncation is unfinished.
     fileprivate func beginCheckpoint() -> CheckpointPart? {
-        guard directory.failure == nil, pendingCreation == nil else { return nil }
+        guard directory.failure == nil, pendingCreation == nil, fileWork.holdCount == 0 else { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {
@@ -144,7 +145,10 @@ extension PartitionLog {
         if let snapshot = part.snapshot {
             do { try installProducerSnapshot(snapshot) } catch { throw directory.writeFailed(error) }
         }
-        return try prepareCheckpoint(syncedUpTo: part.recoveryPoint)
+        try checkUsable()
+        if cutTarget != nil { try checkChangeable() }
+        return RecoveryPoint(
+            recoveryPoint: part.recoveryPoint ?? logEndOffset, logStartOffset: logStartOffset)
     }
 }
 
@@ -167,10 +171,13 @@ extension LogManager {
 
     /// Records each log's recovery point in memory, for the next write of the checkpoint files. Call it after
     /// `syncLogs`.
-    /// - Returns: true if logs remain, so that it must be called again. The call returns early after writing
-    ///   a log's leader epoch file, because that write blocks the thread and other work should get a chance
-    ///   to run.
-    public func applyRound(_ round: CheckpointRound) -> Bool {
+    /// - Parameter then: called when all are recorded. Some logs first need their leader epoch file written.
+    public func applyRound(_ round: CheckpointRound, then: @escaping () -> Void = {}) {
+        round.awaitedCount += 1
+        let noteEnded = {
+            round.awaitedCount -= 1
+            if round.awaitedCount == 0 { then() }
+        }
         while let part = round.parts.popLast() {
             guard part.directory.failure == nil else {
                 if let failure = part.failure { round.refusal = part.directory.fail(failure) }
@@ -182,17 +189,28 @@ extension LogManager {
             }
             // Skip a log that was first changed after this checkpoint began: its files were not synced.
             if part.recoveryPoint == nil && !part.log.isUntouched { continue }
-            let hasEpochs = part.log.leaderEpochs.unwrittenFrom != nil
-            do {
+            do throws(LogError) {
                 let point = try part.log.applyCheckpointPart(part)
-                note(point, of: part.log)
-                round.points.append((part, point))
+                guard part.recoveryPoint != nil, part.log.hasUnwrittenEpochs(below: point.recoveryPoint)
+                else {
+                    record(point, of: part, in: round)
+                    continue
+                }
+                round.awaitedCount += 1
+                try part.log.startWritingLeaderEpochs { [weak self] error in
+                    if error == nil, part.isCurrent { self?.record(point, of: part, in: round) }
+                    noteEnded()
+                }
             } catch {
                 round.refusal = error
             }
-            if hasEpochs && part.log.leaderEpochs.unwrittenFrom == nil { return !round.parts.isEmpty }
         }
-        return false
+        noteEnded()
+    }
+
+    private func record(_ point: RecoveryPoint, of part: CheckpointPart, in round: CheckpointRound) {
+        note(point, of: part.log)
+        round.points.append((part, point))
     }
 
     /// Tells the logs that the checkpoint files are written. An error of one log does not stop the others;
@@ -210,7 +228,8 @@ extension LogManager {
     public func checkpoint() throws(LogError) {
         let round = beginCheckpoint()
         round.syncLogs()
-        while applyRound(round) {}
+        applyRound(round)
+        for log in logs.values { log.finishFileWork() }
         try round.writeFiles()
         try finish(round)
     }

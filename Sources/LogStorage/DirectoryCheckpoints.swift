@@ -101,11 +101,11 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         }
     }
 
-    /// Removes a partition's offsets from memory and from the files. Otherwise recovery could apply the
+    /// Removes the offsets of partitions from memory and from the files. Otherwise recovery could apply the
     /// offsets of an earlier log to a new log of the same name.
-    func removeDurably(_ partition: TopicPartition) throws(LogError) {
-        remove(partition)
-        let mustWrite = state.withLock { $0.unwrittenRemovals.contains(partition) }
+    func removeDurably(_ partitions: [TopicPartition]) throws(LogError) {
+        for partition in partitions { remove(partition) }
+        let mustWrite = state.withLock { !$0.unwrittenRemovals.isDisjoint(with: partitions) }
         if mustWrite { try write() }
     }
 

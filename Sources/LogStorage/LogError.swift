@@ -43,6 +43,9 @@ public enum LogError: Error, Sendable {
     case stateFile(StateFileError)
     /// The log was closed or deleted.
     case closed(path: String)
+    /// A follower's append has started file work that must end first. Nothing was appended; the follower
+    /// repeats the append after `PartitionLog.afterFileWork`.
+    case awaitsFileWork(path: String)
 }
 
 extension LogError {
@@ -97,6 +100,7 @@ extension LogError: CustomStringConvertible {
             return "\(path) is damaged at byte \(position): \(reason); dmq-dump-log --verify shows the extent"
         case .stateFile(let error): return "\(error)"
         case .closed(let path): return "the log \(path) is closed"
+        case .awaitsFileWork(let path): return "the log \(path) waits for the disk"
         }
     }
 }

@@ -15,9 +15,9 @@ public final class LogManager: RecoveryPointKeeper {
     /// For each unfinished move of a log to another log directory, an empty `-future` directory in the
     /// target. The next startup finds it and restarts the move.
     var announcedMoves: [TopicPartition: (path: String, directory: LogDirectory)] = [:]
-    /// Old copies of logs that were moved to another log directory. Their directories still have to be
-    /// renamed to `-delete`, which failed because the disk was full.
-    var unnamedLeftovers: [(log: PartitionLog, id: (UInt64, UInt64))] = []
+    /// Does the file work of the lane's logs.
+    public let fileWorker = FileWorker()
+    let deletions: LogDeletions
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
@@ -26,19 +26,15 @@ public final class LogManager: RecoveryPointKeeper {
     public private(set) var wantsCheckpoint = false
     /// How many of `logs` are in each directory.
     private var logCounts: [String: Int] = [:]
-    private var deletions: [Deletion] = []
-
-    private struct Deletion: Sendable {
-        let path: String
-        let directory: LogDirectory
-        let dueMilliseconds: UInt64
-    }
 
     public init(store: LogStore, lane: LogLane) {
         self.store = store
         self.lane = lane
         logger = store.logger.named("logs")
+        deletions = LogDeletions(store: store, worker: fileWorker)
     }
+
+    deinit { fileWorker.dropJobs() }
 
     public subscript(partition: TopicPartition) -> PartitionLog? { logs[partition] }
 
@@ -68,7 +64,7 @@ public final class LogManager: RecoveryPointKeeper {
         _ partition: TopicPartition, topicID: TopicID? = nil, settings: LogConfiguration
     ) throws(LogError) -> PartitionLog {
         invariant(logs[partition] == nil, "\(partition) has a log already")
-        try putAwayLeftover(of: partition)
+        try deletions.finish(partition)
         let present = store.directory(holding: partition)
         guard let opened = present ?? emptiestDirectory() else {
             throw .directoryOffline(path: "log.dirs", reason: "all log directories are offline")
@@ -78,7 +74,7 @@ public final class LogManager: RecoveryPointKeeper {
         do {
             let metadata = try present.map { _ in try store.takeUp(found, for: topicID) } ?? nil
             // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
-            if metadata == nil { try opened.checkpoints.removeDurably(partition) }
+            if metadata == nil { try opened.checkpoints.removeDurably([partition]) }
             var recovered = try store.recoverLog(found, settings, lane.scanContext)
             if metadata == nil, let topicID { try recovered.write(topicID) }
             return try adopt(recovered)
@@ -101,6 +97,7 @@ public final class LogManager: RecoveryPointKeeper {
     func register(_ log: PartitionLog) {
         unregister(log.partition)
         log.recoveryPointKeeper = self
+        log.fileWork.worker = fileWorker
         logs[log.partition] = log
         logCounts[log.directory.path, default: 0] += 1
     }
@@ -114,36 +111,21 @@ public final class LogManager: RecoveryPointKeeper {
         store.opened(log.directory)?.checkpoints
     }
 
-    /// Deletes a partition's log. The log is unavailable at once; its files are removed after
-    /// `file.delete.delay.ms`. The deletion is durable on return, unless the log directory is offline. In
-    /// that case the files stay, and the next startup must recognise that the partition was deleted.
+    /// Deletes a partition's log. The log is unavailable at once, and file work makes the deletion durable;
+    /// see `LogDeletions`. After a crash before that, or if the log directory is offline, the files stay, and
+    /// the next startup must recognise that the partition was deleted.
     ///
     /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
-    public func delete(_ partition: TopicPartition, id: (UInt64, UInt64)) throws(LogError) {
+    public func delete(_ partition: TopicPartition, id: (UInt64, UInt64)) {
         guard let log = logs[partition] else { return }
         cancelMove(of: partition)
-        // If the rename fails because the disk is full, the log stays registered and usable.
-        if log.directory.failure == nil { try putAway(log, id: id) }
         unregister(partition)
-        log.abandon()
-        checkpoints(of: log)?.remove(partition)
+        deletions.add(log, id: id)
         logger.log(.info, "log deleted", [LogField("partition", partition)])
     }
 
-    /// Renames a log's directory to `-delete`, durably, and schedules its removal after
-    /// `file.delete.delay.ms`.
-    func putAway(_ log: PartitionLog, id: (UInt64, UInt64)) throws(LogError) {
-        let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
-        let name = LogLayout.directoryName(log.partition, .delete, id: id)
-        // Cancel compaction before the rename, or it would report the vanished files as a disk failure.
-        log.cancelCleaning()
-        try log.place.move(to: LogLayout.path(log.directory.path, name))
-        deletions.append(
-            Deletion(
-                path: log.path, directory: log.directory,
-                dueMilliseconds: lane.monotonicMilliseconds.addingSaturated(delay))
-        )
-    }
+    /// Continues the deletions of logs that have failed for lack of disk space or file descriptors.
+    public func retryDeletions() { deletions.retry() }
 
     public func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError) {
         try checkpoints(of: log)?.lowerRecoveryPoint(of: log.partition, to: offset)
@@ -153,38 +135,30 @@ public final class LogManager: RecoveryPointKeeper {
         try checkpoints(of: log)?.writeLogStart(of: log.partition, at: offset)
     }
 
+    /// Does `LogStore.noteRegistration` as file work, and calls `then` when all directories are done.
+    public func noteRegistration(brokerEpoch: Int64, then: @escaping () -> Void) {
+        var remaining = store.directories.count
+        for directory in store.directories.map(\.directory) {
+            let write = { @Sendable [store] in store.writeBrokerEpoch(brokerEpoch, in: directory) }
+            // The job fails only in a log directory that is offline.
+            try? fileWorker.start("broker epoch", in: directory, for: self, write) { _ in
+                remaining -= 1
+                if remaining == 0 { then() }
+            }
+        }
+    }
+
     // MARK: Periodic maintenance
 
     func note(_ point: RecoveryPoint, of log: PartitionLog) {
         log.notedLogStartOffset = max(log.notedLogStartOffset, point.logStartOffset)
         checkpoints(of: log)?.update(log.partition) { offsets in
             offsets.recoveryPoint = point.recoveryPoint
-            offsets.logStartOffset = point.logStartOffset
+            offsets.logStartOffset = log.notedLogStartOffset
             offsets.highWatermark = log.highWatermark
             offsets.firstDirtyOffset =
                 log.configuration.cleanupPolicy.contains(.compact) ? log.firstDirtyOffset : nil
         }
-    }
-
-    /// The most segments that retention deletes per call, because each needs a sync that blocks the lane.
-    public static let deletionLimit = 16
-
-    /// Applies retention, deleting at most `deletionLimit` segments. An error of one log is logged and does
-    /// not stop the others.
-    /// - Returns: the number of deleted segments. If it equals the limit, more may be due: the caller should
-    ///   let other work run and then call again.
-    public func deleteOldSegments() -> Int {
-        var deleted = 0
-        for log in logs.values where log.directory.failure == nil && deleted < Self.deletionLimit {
-            do throws(LogError) {
-                deleted += try log.deleteOldSegments(atMost: Self.deletionLimit - deleted)
-            } catch {
-                logger.log(
-                    .error, "retention failed",
-                    [LogField("partition", log.partition), LogField("reason", error)])
-            }
-        }
-        return deleted
     }
 
     /// Applies retention, removes deleted files and expires idle producers
@@ -201,8 +175,8 @@ public final class LogManager: RecoveryPointKeeper {
             log.removeExpiredProducers()
             log.releaseUnusedFiles()
         }
-        putLeftoversAway()
-        let deletions = takeDueDeletions()
+        retryDeletions()
+        let deletions = deletions.takeDue(at: lane.monotonicMilliseconds)
         for directory in store.directories.map(\.directory) {
             let removals = removals.filter { $0.directory === directory }
             let deletions = deletions.filter { $0.directory === directory }
@@ -212,7 +186,9 @@ public final class LogManager: RecoveryPointKeeper {
         return deleted
     }
 
-    private func work(for removals: [FileRemoval], _ deletions: [Deletion]) -> @Sendable () -> Void {
+    private func work(for removals: [FileRemoval], _ deletions: [LogDeletions.Renamed])
+        -> @Sendable () -> Void
+    {
         { [store, logger] in
             for removal in removals {
                 do throws(LogError) {
@@ -247,17 +223,13 @@ public final class LogManager: RecoveryPointKeeper {
     ///
     /// - Parameter lane: identifies this lane among the lanes that share the cleaner.
     public func compact(with cleaner: LogCleaner, lane: Int) {
-        wantsCheckpoint = cleaner.maintain(Array(logs.values), lane: lane)
-    }
-
-    private func takeDueDeletions() -> [Deletion] {
-        let now = lane.monotonicMilliseconds
-        defer { deletions.removeAll { $0.dueMilliseconds <= now } }
-        return deletions.filter { $0.dueMilliseconds <= now }
+        wantsCheckpoint = cleaner.maintain(Array(logs.values), lane: lane, worker: fileWorker)
     }
 
     /// Closes all logs of the lane. When every lane has, `LogStore.markCleanShutdown` may be called.
     public func close() {
+        // Ends all file work too.
+        deletions.close()
         // Abandon unfinished moves; the next startup restarts them.
         for move in moves.values { move.future.abandon() }
         moves.removeAll()

@@ -50,14 +50,22 @@ enum LogRetention {
 
 extension PartitionLog {
     /// Deletes the segments that exceed retention by time or size, and those below the log start offset.
-    /// Their files are renamed now and removed by `removeDeletedFiles` after `file.delete.delay.ms`, so reads
-    /// in progress continue.
+    /// They leave the log at once. File work renames their files, and `removeDeletedFiles` removes these
+    /// after `file.delete.delay.ms`, so reads in progress continue.
     ///
     /// If all records of the active segment have expired by time, it is rolled first and deleted too.
-    /// - Parameter limit: the most segments to delete. Each needs a directory sync that blocks the lane.
+    /// - Parameter limit: the most segments to delete. Each needs a sync of the directory.
     /// - Returns: the number of segments deleted.
     @discardableResult
     public func deleteOldSegments(atMost limit: Int = .max) throws(LogError) -> Int {
+        finishFileWork()
+        let count = min(limit, try countOldSegments())
+        if count > 0 { try deletePrefix(count) }
+        return count
+    }
+
+    /// The number of segments that retention may delete now. Rolls an active segment that has expired.
+    func countOldSegments() throws(LogError) -> Int {
         try checkUsable()
         do {
             let now = lane.now
@@ -72,17 +80,12 @@ extension PartitionLog {
                         byteCount: segment.byteCount, newestMilliseconds: try newestMilliseconds(of: segment))
                 )
             }
-            let count = min(
-                limit,
-                LogRetention.deletableCount(
-                    known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
-                    highWatermark: highWatermark, now: now, configuration: configuration))
+            let count = LogRetention.deletableCount(
+                known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
+                highWatermark: highWatermark, now: now, configuration: configuration)
             if count < known.count {
                 warnOfFuture(known[count], written: sealed[count].createdMilliseconds, now)
             }
-            guard count > 0 else { return 0 }
-            defer { observer?.logAdvanced(self) }
-            try deletePrefix(count)
             return count
         } catch {
             throw directory.writeFailed(error)
@@ -127,9 +130,11 @@ extension PartitionLog {
         try roll(now: now)
     }
 
-    private func deletePrefix(_ count: Int) throws {
+    /// Takes the first `count` segments out of the log, and starts renaming their files.
+    /// - Parameter then: called when that has ended, with its error.
+    func deletePrefix(_ count: Int, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError) {
+        defer { observer?.logAdvanced(self) }
         let newStart = segments[count].baseOffset
-        let names = try place.openDirectory()
         // Advance the log start first. If a rename fails, the segments are already invisible to readers, and
         // the next retention check deletes them.
         if newStart > logStartOffset {
@@ -139,43 +144,40 @@ extension PartitionLog {
         readPositions.removeAll()
         // Cancel a running compaction, because it reads the segments that are about to be deleted.
         cancelCleaning()
-        for _ in 0..<count {
-            try setAside(segments[0])
-            // Sync after each segment: a crash that kept an earlier one and lost a later one would leave a
-            // hole.
-            try names.sync()
-            _ = segments.removeFirst(1)
+        let deleted = segments.removeFirst(count)
+        let (bases, newestSnapshot) = (deleted.map(\.baseOffset), snapshotOffset)
+        let renamedCount = Locked(0)
+        let work = { @Sendable (place: LogPlace) in
+            let names = try place.openDirectory()
+            for base in bases {
+                try place.setAsideSegment(base)
+                // Sync after each segment: a crash that kept an earlier one and lost a later one would leave
+                // a hole.
+                try names.sync()
+                renamedCount.withLock { $0 += 1 }
+            }
+            try SegmentSwap.removeSnapshots(below: newStart, keeping: newestSnapshot, in: place)
+        }
+        try startFileWork("retention", work) { [self] error in
+            noteSetAside(renamedCount.withLock { $0 }, of: deleted)
+            then(error)
+        }
+    }
+
+    /// Schedules the removal of the first `count` segments, and takes the others back into the log.
+    private func noteSetAside(_ count: Int, of deleted: [LogSegment]) {
+        segments.prepend(deleted[count...])
+        guard count > 0 else { return }
+        let due = lane.monotonicMilliseconds + UInt64(max(0, configuration.fileDeleteDelayMilliseconds))
+        for segment in deleted[..<count] {
+            deletedFiles.add(DeletedFiles.Entry(segment: segment, dueMilliseconds: due))
         }
         logger.log(
             .info, "segments deleted",
             [
                 LogField("partition", partition), LogField("count", count),
-                LogField("logStartOffset", newStart),
+                LogField("logStartOffset", logStartOffset),
             ])
-        try SegmentSwap.removeSnapshots(below: newStart, keeping: snapshotOffset, in: place)
-    }
-
-    /// Renames a segment's files to `.deleted`. The log file comes first, because recovery treats a segment
-    /// without a log file as deleted.
-    ///
-    /// If this throws `noSpace`, nothing has changed. An index that cannot be renamed on a full disk is
-    /// removed.
-    func setAside(_ segment: LogSegment) throws(IOError) {
-        let fileSystem = place.fileSystem
-        for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
-            let path = place.filePath(kind, segment.baseOffset)
-            guard try fileSystem.attributes(of: path) != nil else { continue }
-            do {
-                try fileSystem.rename(path, to: place.filePath(kind, segment.baseOffset, suffix: .deleted))
-            } catch  where error.errno.meansNoSpace && kind != .log {
-                try fileSystem.remove(path)
-            }
-        }
-        deletedFiles.add(
-            DeletedFiles.Entry(
-                segment: segment,
-                dueMilliseconds: lane.monotonicMilliseconds
-                    + UInt64(max(0, configuration.fileDeleteDelayMilliseconds))))
     }
 
     /// Removes or recycles the files of deleted segments whose `file.delete.delay.ms` has passed.
@@ -196,6 +198,25 @@ extension PartitionLog {
                 indexPaths: [LogFileKind.offsetIndex, .timeIndex, .transactionIndex].map {
                     place.filePath($0, base, suffix: .deleted)
                 }, path: path, claim: isUnused ? directory.recycledFiles.claim(path) : nil)
+        }
+    }
+}
+
+extension LogPlace {
+    /// Renames a segment's files to `.deleted`. The log file comes first, because recovery treats a segment
+    /// without a log file as deleted.
+    ///
+    /// If this throws `noSpace`, nothing has changed. An index that cannot be renamed on a full disk is
+    /// removed.
+    fileprivate func setAsideSegment(_ baseOffset: Offset) throws(IOError) {
+        for kind in [LogFileKind.log, .offsetIndex, .timeIndex, .transactionIndex] {
+            let path = filePath(kind, baseOffset)
+            guard try fileSystem.attributes(of: path) != nil else { continue }
+            do {
+                try fileSystem.rename(path, to: filePath(kind, baseOffset, suffix: .deleted))
+            } catch  where error.errno.meansNoSpace && kind != .log {
+                try fileSystem.remove(path)
+            }
         }
     }
 }

@@ -26,11 +26,17 @@ extension LogManager {
     /// Records a log's start offset in memory, for `LogStartWrite.write` to make durable. Does not block.
     /// - Returns: nil if the offset is already durable.
     public func noteLogStart(of log: PartitionLog) -> LogStartWrite? {
-        guard log.logStartOffset > log.checkpointedLogStartOffset, let checkpoints = checkpoints(of: log)
-        else { return nil }
-        log.notedLogStartOffset = max(log.notedLogStartOffset, log.logStartOffset)
+        noteLogStart(of: log, at: log.logStartOffset)
+    }
+
+    /// The same for `offset`, to which the log start offset is about to advance.
+    func noteLogStart(of log: PartitionLog, at offset: Offset) -> LogStartWrite? {
+        guard offset > log.checkpointedLogStartOffset, let checkpoints = checkpoints(of: log) else {
+            return nil
+        }
+        log.notedLogStartOffset = max(log.notedLogStartOffset, offset)
         return LogStartWrite(
-            checkpoints, checkpoints.noteLogStart(of: log.partition, at: log.logStartOffset),
+            checkpoints, checkpoints.noteLogStart(of: log.partition, at: log.notedLogStartOffset),
             in: log.directory.path)
     }
 }

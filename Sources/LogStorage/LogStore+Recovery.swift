@@ -169,7 +169,7 @@ extension LogStore {
             throw directory.writeFailed(error)
         }
         // Remove checkpointed offsets of an earlier partition of this name, or recovery would apply them.
-        if isNew { try opened.checkpoints.removeDurably(partition) }
+        if isNew { try opened.checkpoints.removeDurably([partition]) }
         return try recoverLog(
             FoundLog(partition: partition, path: path, opened: opened), settings,
             ScanContext(timeSource: timeSource))

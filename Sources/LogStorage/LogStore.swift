@@ -218,16 +218,17 @@ public final class LogStore: Sendable {
     /// directory still has the records acknowledged in that epoch. So a disk error in this write takes the
     /// directory offline.
     public func noteRegistration(brokerEpoch: Int64) {
-        for opened in onlineDirectories {
-            let path = LogLayout.path(opened.directory.path, LogLayout.brokerEpochFile)
-            do {
-                try BrokerEpochFile.write(brokerEpoch, to: path, opened.directory.fileSystem)
-            } catch {
-                _ = opened.directory.writeFailed(error)
-                logger.log(
-                    .warn, "broker epoch not written",
-                    [LogField("path", path), LogField("reason", "\(error)")])
-            }
+        for opened in onlineDirectories { writeBrokerEpoch(brokerEpoch, in: opened.directory) }
+    }
+
+    func writeBrokerEpoch(_ epoch: Int64, in directory: LogDirectory) {
+        let path = LogLayout.path(directory.path, LogLayout.brokerEpochFile)
+        do {
+            try BrokerEpochFile.write(epoch, to: path, directory.fileSystem)
+        } catch {
+            _ = directory.writeFailed(error)
+            logger.log(
+                .warn, "broker epoch not written", [LogField("path", path), LogField("reason", "\(error)")])
         }
     }
 

@@ -43,7 +43,7 @@ extension PartitionLog {
     // MARK: Planning
 
     /// Measures how much of the log can be compacted. Nil if `cleanup.policy` excludes compaction, a round is
-    /// running, an earlier round failed, or the log is being moved.
+    /// running, an earlier round failed, or the log is being moved or has file work.
     ///
     /// - Parameter afterCheckpoint: measures as if the current recovery point were already checkpointed.
     public func cleanability(afterCheckpoint: Bool = false) throws(LogError) -> Cleanability? {
@@ -52,7 +52,7 @@ extension PartitionLog {
         // last batch, so that state must not include batches that the truncation removes.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
-            cleaning.uncleanableReason == nil, copyInProgress == nil
+            cleaning.uncleanableReason == nil, copyInProgress == nil, !hasFileWork
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0
@@ -120,64 +120,125 @@ extension PartitionLog {
 
     // MARK: Committing
 
-    /// Durably replaces old segments with the compacted segment made from them. Reads in progress can
-    /// continue.
+    /// A swap in progress, with all descriptors that it needs: after its first job it must not fail for lack
+    /// of one.
+    private struct Swap {
+        let group: CleanedGroup
+        /// The old segments. All else that removes segments waits for the log's file work.
+        let range: Range<Int>
+        let segment: LogSegment
+        let names: any OpenDirectory
+    }
+
+    /// Whether `commit` can go ahead without waiting for the disk. If not, requests the sync that it needs.
+    func prepareCommit(of plan: CleanerPlan) -> Bool {
+        guard worksInBackground, directory.failure == nil else { return true }
+        if hasUnsyncedMarkers(for: plan) { requestSync() }
+        return !hasFileWork && !hasUnsyncedMarkers(for: plan)
+    }
+
+    /// Compaction removes records because of transaction markers below the plan's high watermark. These
+    /// markers must be synced before the swap, so that a crash cannot lose them.
+    private func hasUnsyncedMarkers(for plan: CleanerPlan) -> Bool {
+        syncedEndOffset < min(plan.highWatermark, logEndOffset)
+    }
+
+    /// Starts replacing old segments with the compacted segment made from them. Reads continue, and use the
+    /// new segment as soon as a crash cannot bring the old ones back.
     ///
-    /// Blocks for a few syncs of the directory.
+    /// - Parameter then: called when the file work has ended, with its error.
     /// - Returns: false if the old segments have changed since planning, or if the new segment lacks
     ///   tombstones or markers that must now be kept (`mayPurge`). The caller must then end the compaction
     ///   round.
-    public func commit(_ group: CleanedGroup, of plan: CleanerPlan) throws(LogError) -> Bool {
+    public func commit(
+        _ group: CleanedGroup, of plan: CleanerPlan, then: @escaping (LogError?) -> Void = { _ in }
+    ) throws(LogError) -> Bool {
+        finishFileWork()
         try checkUsable()
         guard let range = range(of: group, plan), group.purgedEndOffset == nil || mayPurge, try isWhole(group)
         else {
-            CleanedSegmentWriter.discard(group.baseOffset, plan)
+            try discard(group, of: plan)
             return false
         }
-        // Compaction removed records because of transaction markers below this high watermark. Sync those
-        // markers first, so that a crash cannot lose them.
-        if syncedEndOffset < min(plan.highWatermark, logEndOffset) { try syncNow() }
-        let names: any OpenDirectory
-        do { names = try place.openDirectory() } catch { throw directory.writeFailed(error) }
-        try notePurge(of: group, plan)
-        try removeSnapshots(before: group.nextBaseOffset)
+        if hasUnsyncedMarkers(for: plan) { try syncNow() }
+        let swap: Swap
         do {
-            try SegmentSwap.decide(group.baseOffset, in: place, names)
-        } catch  where error.errno.meansNoSpace && error.operation == .rename {
-            // The swap is not committed until the log file is renamed to `.swap`, so it can still be undone.
-            SegmentSwap.withdraw(group.baseOffset, in: place)
-            throw directory.writeFailed(error)
+            swap = Swap(
+                group: group, range: range, segment: try openCleaned(group), names: try place.openDirectory())
         } catch {
-            throw directory.fail(error)
+            try discard(group, of: plan)
+            throw LogError(reading: error)
         }
-        do {
-            try SegmentSwap.complete(
-                group.baseOffset, covered: group.sources.dropFirst().map(\.baseOffset), in: place, names)
-        } catch {
-            // Recovery would complete this swap, so it cannot be undone. Take the log directory offline
-            // instead.
-            throw directory.fail(error)
+        var failure: LogError?
+        try decide(swap) { error in
+            failure = error
+            then(error)
         }
-        let segment = LogSegment(
-            baseOffset: group.baseOffset, place: place, byteCount: group.byteCount, isSealed: true,
-            createdMilliseconds: group.sources.map(\.createdMilliseconds).max() ?? 0)
-        segment.knownLargestTimestamp = group.largestTimestamp
-        for source in segments.replace(range, with: segment) { source.releaseFiles() }
-        readPositions.removeAll()
+        if let failure { throw failure }
         return true
     }
 
-    /// Durably raises `purgedEndOffset` if compaction removed tombstones or transaction markers from the new
-    /// segment `group`. Must be called before that segment replaces the old ones.
-    private func notePurge(of group: CleanedGroup, _ plan: CleanerPlan) throws(LogError) {
-        guard let offset = group.purgedEndOffset else { return }
-        do {
-            try setPurgedEndOffset(max(purgedEndOffset, offset))
-        } catch {
-            CleanedSegmentWriter.discard(group.baseOffset, plan)
-            throw error
+    /// Starts removing the files of a compacted segment that is not swapped in.
+    private func discard(_ group: CleanedGroup, of plan: CleanerPlan) throws(LogError) {
+        let baseOffset = group.baseOffset
+        try startFileWork("compaction", { _ in CleanedSegmentWriter.discard(baseOffset, plan) }) { _ in }
+    }
+
+    /// Opens all `.cleaned` files of a compacted segment, so that it can be read while they are renamed.
+    private func openCleaned(_ group: CleanedGroup) throws(IOError) -> LogSegment {
+        let (base, fileSystem) = (group.baseOffset, place.fileSystem)
+        func path(_ kind: LogFileKind) -> String { place.filePath(kind, base, suffix: .cleaned) }
+        let segment = LogSegment(
+            baseOffset: base, place: place, byteCount: group.byteCount, isSealed: true,
+            createdMilliseconds: group.sources.map(\.createdMilliseconds).max() ?? 0)
+        segment.knownLargestTimestamp = group.largestTimestamp
+        segment.openedFile = try fileSystem.open(path(.log), .read)
+        segment.openedOffsetIndex = try .openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
+        segment.openedTimeIndex = try .openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
+        let transactions = TransactionIndex.openSealed(
+            at: path(.transactionIndex), baseOffset: base, fileSystem)
+        _ = try transactions.entryCount()
+        segment.openedTransactionIndex = transactions
+        return segment
+    }
+
+    /// Starts the first job of a swap, which leaves the old segments as they are.
+    private func decide(_ swap: Swap, then: @escaping (LogError?) -> Void) throws(LogError) {
+        let (group, names) = (swap.group, swap.names)
+        // The job removes the producer snapshots below the segment's end.
+        cutCount += 1
+        if let snapshotOffset, snapshotOffset < group.nextBaseOffset { self.snapshotOffset = nil }
+        let purged = Locked(purgedEndOffset)
+        let work = { @Sendable (place: LogPlace) in try SegmentSwap.commit(group, in: place, names, purged) }
+        try startFileWork("compaction", work) { [self] error in
+            purgedEndOffset = purged.withLock { $0 }
+            // The directory of a deleted log is about to be renamed.
+            guard error == nil, !isClosed else { return then(error) }
+            if group.purgedEndOffset != nil { purgeCount += 1 }
+            for source in segments.replace(swap.range, with: swap.segment) { source.releaseFiles() }
+            readPositions.removeAll()
+            complete(swap, then: then)
         }
-        purgeCount += 1
+    }
+
+    /// Starts the second job of a swap, which removes the old segments.
+    private func complete(_ swap: Swap, then: @escaping (LogError?) -> Void) {
+        let (group, names) = (swap.group, swap.names)
+        let covered = group.sources.dropFirst().map(\.baseOffset)
+        let work = { @Sendable (place: LogPlace) in
+            do throws(IOError) {
+                try SegmentSwap.complete(group.baseOffset, covered: covered, in: place, names)
+            } catch {
+                // Recovery would complete this swap, so it cannot be undone.
+                throw place.directory.fail(error)
+            }
+        }
+        // `then` receives the error.
+        try? startFileWork("compaction", work) { error in
+            // From now on the segment's files are opened by their final names.
+            if error == nil { swap.segment.releaseFiles() }
+            then(error)
+        }
     }
 
     /// The range in `segments` of the segments that the compacted segment `group` replaces. Nil if they have
@@ -207,19 +268,6 @@ extension PartitionLog {
             return true
         } catch {
             throw LogError(reading: error)
-        }
-    }
-
-    /// Removes the producer snapshots below `offset`, before a compacted segment is swapped in. Such a
-    /// snapshot could list a transaction as open although compaction has removed its marker. The swap syncs
-    /// the removal.
-    private func removeSnapshots(before offset: Offset) throws(LogError) {
-        cutCount += 1
-        do {
-            try SegmentSwap.removeSnapshots(below: offset, keeping: nil, in: place)
-            if let snapshotOffset, snapshotOffset < offset { self.snapshotOffset = nil }
-        } catch {
-            throw directory.writeFailed(error)
         }
     }
 

@@ -40,28 +40,25 @@ extension PartitionLog {
         snapshotOffset = offset
     }
 
-    func removeSupersededSnapshots() throws(IOError) {
-        while let last = supersededSnapshots.last {
-            try SegmentSwap.removeIfPresent(place.filePath(.producerSnapshot, last), place.fileSystem)
-            supersededSnapshots.removeLast()
+    /// Starts removing the producer snapshots that `noteSnapshot` has marked.
+    func removeSupersededSnapshots() throws(LogError) {
+        let offsets = supersededSnapshots
+        if offsets.isEmpty { return }
+        supersededSnapshots = []
+        let work = { @Sendable (place: LogPlace) in
+            for offset in offsets {
+                try SegmentSwap.removeIfPresent(place.filePath(.producerSnapshot, offset), place.fileSystem)
+            }
+        }
+        try startFileWork("old producer snapshots", work) { [self] error in
+            if error != nil { supersededSnapshots += offsets }
         }
     }
 
-    /// Durably removes the producer snapshots above `offset`.
-    func removeSnapshots(above offset: Offset) throws(IOError) {
+    /// Stops relying on the producer snapshots above `offset`, which are about to be removed.
+    func forgetSnapshots(above offset: Offset) {
         supersededSnapshots.removeAll { $0 > offset }
-        let names = try place.openDirectory()
-        var removed = false
-        for entry in try place.fileSystem.contents(ofDirectory: place.path) {
-            guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
-                name.baseOffset > offset
-            else { continue }
-            try SegmentSwap.removeIfPresent(LogLayout.path(place.path, entry.name), place.fileSystem)
-            if snapshotOffset == name.baseOffset { snapshotOffset = nil }
-            removed = true
-        }
-        // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
-        if removed { try names.sync() }
+        if let newest = snapshotOffset, newest > offset { snapshotOffset = nil }
     }
 
     /// Derives the producer state at `endOffset` from the newest usable snapshot and the batches after it.
@@ -123,30 +120,22 @@ extension PartitionLog {
     /// snapshot and the leader epochs, because recovery does not rebuild them below the recovery point. Does
     /// not wait for unsynced appends: they stay above the recovery point.
     public func prepareCheckpoint() throws(LogError) -> RecoveryPoint {
-        try prepareCheckpoint(syncedUpTo: nil)
-    }
-
-    /// Prepares a checkpoint, skipping work that a `CheckpointRound` has done.
-    /// - Parameter point: a recovery point whose indexes and producer snapshot are already durable, or nil.
-    func prepareCheckpoint(syncedUpTo point: Offset?) throws(LogError) -> RecoveryPoint {
+        finishFileWork()
         // Nothing to sync: the log is either new and empty, or unchanged since a clean shutdown.
         if pendingCreation != nil || isUntouched {
             try checkUsable()
             return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
         }
         try checkChangeable()
-        let recoveryPoint = point ?? commit.recoveryPoint
-        // Write new epochs before the recovery point passes them, because recovery does not scan below it.
-        if leaderEpochs.unwrittenFrom ?? recoveryPoint < recoveryPoint { try writeLeaderEpochs() }
+        let recoveryPoint = commit.recoveryPoint
+        if hasUnwrittenEpochs(below: recoveryPoint) { try writeLeaderEpochs() }
         do {
             let active = segments.active
             try active.transactionIndex.sync()
-            if point == nil {
-                try active.offsetIndex().sync()
-                try active.timeIndex().sync()
-                if recoveryPoint == logEndOffset, producers.count > 0 {
-                    try writeProducerSnapshot(at: recoveryPoint, sync: true)
-                }
+            try active.offsetIndex().sync()
+            try active.timeIndex().sync()
+            if recoveryPoint == logEndOffset, producers.count > 0 {
+                try writeProducerSnapshot(at: recoveryPoint, sync: true)
             }
         } catch {
             throw directory.writeFailed(error)
@@ -154,10 +143,17 @@ extension PartitionLog {
         return RecoveryPoint(recoveryPoint: recoveryPoint, logStartOffset: logStartOffset)
     }
 
+    /// Whether the leader epoch file must be written before `recoveryPoint` is checkpointed. Recovery does
+    /// not scan the batches below that offset, so it would not find their epochs.
+    func hasUnwrittenEpochs(below recoveryPoint: Offset) -> Bool {
+        leaderEpochs.unwrittenFrom ?? recoveryPoint < recoveryPoint
+    }
+
     /// Ends the use of the log: everything appended is made durable, files are trimmed and closed. A log
     /// closed in this way opens without recovery.
     public func close() throws(LogError) -> RecoveryPoint {
         cancelCleaning()
+        finishFileWork()
         if pendingCreation != nil || isUntouched && !leaderEpochs.isDirty {
             try checkUsable()
             let point = RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
@@ -199,6 +195,8 @@ extension PartitionLog {
 
     /// Closes the descriptors and mappings of segments that are not read any more.
     func releaseUnusedFiles() {
+        // A compacted segment cannot be opened again by its name until its swap has ended.
+        if hasFileWork { return }
         for segment in segments.all.dropLast() { segment.releaseUnused() }
     }
 
@@ -206,5 +204,22 @@ extension PartitionLog {
     public func updateConfiguration(_ configuration: LogConfiguration) {
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
+    }
+}
+
+extension LogPlace {
+    /// Durably removes the producer snapshots above `offset`.
+    func removeSnapshots(above offset: Offset) throws(IOError) {
+        let names = try openDirectory()
+        var removed = false
+        for entry in try fileSystem.contents(ofDirectory: path) {
+            guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
+                name.baseOffset > offset
+            else { continue }
+            try SegmentSwap.removeIfPresent(LogLayout.path(path, entry.name), fileSystem)
+            removed = true
+        }
+        // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
+        if removed { try names.sync() }
     }
 }

@@ -8,15 +8,20 @@ extension PartitionLog {
         damage.isEmpty ? nil : segments.all.lazy.compactMap(\.firstDamagedOffset).first
     }
 
-    /// Durably removes all records from `offset` on, as a follower does when its log diverges from the
+    /// Removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
     ///
     /// The log then ends right after its last remaining batch, which may be below `offset`. That happens if
     /// `offset` lies inside a batch, which is removed whole, or in an offset gap left by compaction or
     /// damage.
+    ///
+    /// - Parameter inBackground: leaves the syncs to file work, for which the next change of the log waits.
+    ///   The call itself still waits if the log has file work or syncs in flight, or if whole segments or
+    ///   records below a checkpointed offset are removed. Otherwise the truncation is durable on return.
     /// - Returns: the new log end offset.
     @discardableResult
-    public func truncate(to offset: Offset) throws(LogError) -> Offset {
+    public func truncate(to offset: Offset, inBackground: Bool = false) throws(LogError) -> Offset {
+        finishFileWork()
         try checkChangeable()
         guard offset >= logStartOffset else {
             throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
@@ -40,6 +45,8 @@ extension PartitionLog {
         do {
             if leavesNothing {
                 try startAnew(at: logStartOffset)
+            } else if inBackground {
+                try startCut(at: offset)
             } else {
                 try cutBack(to: offset)
             }
@@ -82,8 +89,19 @@ extension PartitionLog {
         return endOffset
     }
 
-    /// Truncates the files and the derived state to `offset`. No write or sync may be in flight.
+    /// Truncates the files and the derived state to `offset`, durably. No write or sync may be in flight.
     func cutBack(to offset: Offset) throws(LogError) {
+        var failure: LogError?
+        try startCut(at: offset) { failure = $0 }
+        finishFileWork()
+        if let failure { throw failure }
+    }
+
+    /// Truncates the files and the derived state to `offset`, and starts the file work that makes this
+    /// durable. After a failure the next change of the log repeats all steps.
+    private func startCut(at offset: Offset, then: @escaping (LogError?) -> Void = { _ in }) throws(LogError)
+    {
+        finishFileWork()
         cutTarget = offset
         cutCount += 1
         do {
@@ -95,10 +113,12 @@ extension PartitionLog {
             try removeSegments(from: cut.segmentIndex + 1)
             try segment.truncate(to: cut.endOffset, position: cut.position, configuration: configuration)
             let file = try segment.file()
-            try file.sync(.data)
             try rescanTail(of: segment)
             try finishCut(at: cut.endOffset, file: file, position: segment.byteCount)
-            cutTarget = nil
+            try syncCut(of: file) { [self] error in
+                if error != nil { cutTarget = offset }
+                then(error)
+            }
         } catch {
             throw directory.writeFailed(error)
         }
@@ -116,19 +136,31 @@ extension PartitionLog {
         }
     }
 
-    /// Adjusts offsets, leader epochs and producer state to the truncated log. Steps that need disk space
-    /// come last, so that the in-memory state is correct even if the disk is full.
+    /// Adjusts offsets, leader epochs and producer state to the truncated log.
     private func finishCut(at endOffset: Offset, file: any File, position: Int64) throws {
         commit.reset(file: file, position: position, endOffset: endOffset)
         highWatermark = min(highWatermark, endOffset)
         checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, endOffset)
         cleaning.noteTruncation(to: endOffset)
         leaderEpochs.truncateFromEnd(endOffset)
-        try removeSnapshots(above: endOffset)
+        forgetSnapshots(above: endOffset)
         try rebuildProducers(upTo: endOffset)
-        // Write the epoch file now: the removed offsets will be reused, so recovery must not find their
-        // epochs.
-        if leaderEpochs.isDirty { try writeLeaderEpochs() }
+        cutTarget = nil
+    }
+
+    /// Starts the file work of a truncation. It must end before the removed offsets are reused: recovery
+    /// could otherwise find old batches, producer snapshots or leader epochs for them.
+    private func syncCut(of file: any File, then: @escaping (LogError?) -> Void) throws(LogError) {
+        let (endOffset, epochs) = (logEndOffset, leaderEpochs)
+        let work = { @Sendable (place: LogPlace) in
+            try file.sync(.data)
+            try place.removeSnapshots(above: endOffset)
+            if epochs.isDirty { try place.write(epochs) }
+        }
+        try startFileWork("truncation", holdsChanges: true, work) { [self] error in
+            if error == nil { leaderEpochs.noteWritten(epochs) }
+            then(error)
+        }
     }
 
     /// Deletes all records and restarts the log, empty, at `offset`. For a follower whose leader has no
@@ -149,6 +181,7 @@ extension PartitionLog {
     /// Replaces all segments with an empty one at `offset`, or resumes that after a full disk interrupted it.
     /// No write or sync may be in flight.
     func startAnew(at offset: Offset) throws {
+        finishFileWork()
         startTarget = offset
         cutTarget = nil
         cutCount += 1
@@ -159,7 +192,8 @@ extension PartitionLog {
         // then restarts at the checkpointed offset, and must not assign old offsets again.
         if offset > checkpointedLogStartOffset { try writeLogStart(offset) }
         // Delete producer snapshots first: after a crash, none may describe batches that are gone.
-        try removeSnapshots(above: Offset(-1))
+        forgetSnapshots(above: Offset(-1))
+        try place.removeSnapshots(above: Offset(-1))
         // Only the files are removed here: `segments` must never be empty, so it is replaced below.
         try removeFiles(of: segments.all)
         leaderEpochs.removeAll()

@@ -68,6 +68,8 @@ public final class PartitionLog {
     var cutCount = 0
     /// Files of deleted segments that wait for `file.delete.delay.ms` before they are removed.
     var deletedFiles = DeletedFiles()
+    /// The log's jobs on other threads; see PartitionLog+FileWork.swift.
+    var fileWork = FileWorkState()
     /// The damage that recovery found in the log and left in place.
     public internal(set) var damage: [LogDamage] = []
     var isClosed = false
@@ -185,13 +187,14 @@ public final class PartitionLog {
         checkpointedLogStartOffset = point.logStartOffset
         // Drop the leader epochs below the log start offset now that this offset is on disk. Before that, a
         // crash would have restored the old log start offset, whose epochs are still needed.
-        if leaderEpochs.truncateFromStart(point.logStartOffset) { try writeLeaderEpochs() }
-        do { try removeSupersededSnapshots() } catch { throw directory.writeFailed(error) }
+        if leaderEpochs.truncateFromStart(point.logStartOffset) { try startWritingLeaderEpochs() }
+        try removeSupersededSnapshots()
     }
 
     /// Call before any change to the log. Throws if the log is closed or offline, makes a new log durable,
     /// and finishes a truncation that a full disk has interrupted.
     func checkChangeable() throws(LogError) {
+        if fileWork.holdCount > 0 { finishFileWork() }
         try checkOpen()
         isUntouched = false
         if pendingCreation != nil { try settle() }

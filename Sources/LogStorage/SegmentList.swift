@@ -55,6 +55,9 @@ struct SegmentList {
         return replaced
     }
 
+    /// Puts back the first segments, whose deletion has failed.
+    mutating func prepend(_ segments: some Collection<LogSegment>) { all.insert(contentsOf: segments, at: 0) }
+
     /// Bytes of valid batches in all segments.
     var byteCount: Int64 { all.reduce(0) { $0 + $1.byteCount } }
 }

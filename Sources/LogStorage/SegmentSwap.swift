@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 internal import SystemIO
 
@@ -15,6 +16,38 @@ internal import SystemIO
 /// A compacted segment always has all three indexes, even an empty transaction index. So if a `.swap` index
 /// is missing in step 4, it was already renamed before a crash.
 enum SegmentSwap {
+    /// Commits a swap: writes down what must be durable before it, and performs steps 2 and 3. After an error
+    /// the swap is withdrawn, or the log directory is offline.
+    ///
+    /// - Parameter purgedEndOffset: the offset in the log's file. Raised when the file is replaced.
+    static func commit(
+        _ group: CleanedGroup, in place: LogPlace, _ names: any OpenDirectory,
+        _ purgedEndOffset: Locked<Offset>
+    ) throws {
+        do {
+            if let offset = group.purgedEndOffset, offset > purgedEndOffset.withLock({ $0 }) {
+                try place.write(purgedEndOffset: offset)
+                purgedEndOffset.withLock { $0 = offset }
+            }
+            // An older snapshot could list a transaction as open although compaction has removed its marker.
+            // The first sync of the swap makes the removal durable.
+            try removeSnapshots(below: group.nextBaseOffset, keeping: nil, in: place)
+        } catch {
+            withdraw(group.baseOffset, in: place)
+            throw error
+        }
+        do throws(IOError) {
+            try decide(group.baseOffset, in: place, names)
+        } catch {
+            guard error.errno.meansNoSpace, error.operation == .rename else {
+                throw place.directory.fail(error)
+            }
+            // The swap is not committed until the log file is renamed to `.swap`, so it can still be undone.
+            withdraw(group.baseOffset, in: place)
+            throw error
+        }
+    }
+
     /// Commits the replacement of old segments by a compacted one: renames its `.cleaned` files to `.swap`,
     /// the log file last. After that, recovery completes the replacement if the broker crashes.
     ///

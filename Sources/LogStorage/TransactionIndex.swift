@@ -338,29 +338,39 @@ public final class TransactionIndex {
 
     /// Makes the entries and the file's directory entry durable.
     public func sync() throws(IOError) {
-        if let unsynced {
-            try unsynced.sync()
-            noteSynced(unsynced)
-        }
-        try syncDirectory()
+        guard let unsynced else { return }
+        try unsynced.sync()
+        noteSynced(unsynced)
     }
 
     /// A handle to the unsynced entries of the index, with which another thread can sync them.
     struct Unsynced: Sendable {
         fileprivate let file: any File
         fileprivate let changeCount: Int
+        /// The directory of a new file. If a crash lost the file, its absence would mean that no transaction
+        /// was aborted.
+        fileprivate let directory: (path: String, fileSystem: any FileSystem)?
 
-        func sync() throws(IOError) { try file.sync(.data) }
+        func sync() throws(IOError) {
+            try file.sync(.data)
+            if let directory { try directory.fileSystem.syncDirectory(directory.path) }
+        }
     }
 
     /// A handle for syncing the entries on another thread; nil if all entries are synced.
     var unsynced: Unsynced? {
-        guard case .appending(let open) = state, syncedChangeCount < changeCount else { return nil }
-        return Unsynced(file: open.file, changeCount: changeCount)
+        guard case .appending(let open) = state, syncedChangeCount < changeCount || directoryNeedsSync else {
+            return nil
+        }
+        let directory = directoryNeedsSync ? (LogLayout.parent(of: path), fileSystem) : nil
+        return Unsynced(file: open.file, changeCount: changeCount, directory: directory)
     }
 
     /// Records that the entries in `synced` are durable. Later changes still count as unsynced.
-    func noteSynced(_ synced: Unsynced) { syncedChangeCount = max(syncedChangeCount, synced.changeCount) }
+    func noteSynced(_ synced: Unsynced) {
+        syncedChangeCount = max(syncedChangeCount, synced.changeCount)
+        if synced.directory != nil { directoryNeedsSync = false }
+    }
 
     /// Syncs and closes the file; the index is then read-only. An index without entries gets no file.
     public func seal() throws(IOError) {
@@ -368,14 +378,6 @@ public final class TransactionIndex {
         try sync()
         isSealed = true
         if case .appending = state { state = .unopened }
-    }
-
-    /// Syncs the directory after the file was created. If a crash lost the file, its absence would mean that
-    /// no transaction was aborted.
-    private func syncDirectory() throws(IOError) {
-        guard directoryNeedsSync else { return }
-        try fileSystem.syncDirectory(LogLayout.parent(of: path))
-        directoryNeedsSync = false
     }
 
     /// Validates every entry of the file. Returns a description of the defect; nil if valid or missing.

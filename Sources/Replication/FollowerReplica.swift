@@ -23,6 +23,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var hasFetched = false
     /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
     var hasStaleHighWatermark = false
+    /// How many answers of leaders wait for file work of the log.
+    var fileWaitCount = 0
 
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
@@ -49,6 +51,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         }
         return leaderOffsets.map { log.logEndOffset < $0.highWatermark } ?? true
     }
+
+    /// Whether a pause of fetches may end: the disk works, and no answer waits for it.
+    var canFetch: Bool { log.directory.failure == nil && fileWaitCount == 0 }
 
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.
     var isWritten: Bool { log.writtenEndOffset == log.logEndOffset }
@@ -161,6 +166,15 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             && !assignment.inSyncReplicas.contains(nodeID)
     }
 
+    /// Whether an answer of the leader may remove records from the log.
+    func mayTruncate(for fetched: FetchedPartition, nodeID: Int32) -> Bool {
+        switch fetched.result {
+        case .records: endsUnconfirmed(at: fetched.logStartOffset, nodeID: nodeID)
+        case .diverging, .failed(.offsetOutOfRange): true
+        case .failed: false
+        }
+    }
+
     /// The log is a part of the leader's. Appends the records that follow in it, queued on return.
     func append(_ records: BufferSlice?, highWatermark: Offset, logStart: Offset) throws(LogError) {
         if let records, records.byteCount > 0 {
@@ -204,7 +218,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
             // Nothing of this log stays.
             try log.truncateFullyAndStart(at: endOffset)
         } else {
-            try log.truncate(to: endOffset)
+            try log.truncate(to: endOffset, inBackground: true)
         }
         try log.limitPurgedEndOffset()
     }

@@ -162,14 +162,14 @@ final class ReplicaFetcher {
             next = min(next ?? time, time)
         }
         if let time = syncWaitEnd { next = min(next ?? time, time) }
-        for replica in delayed where replica.log.directory.failure == nil {
+        for replica in delayed where replica.canFetch {
             if let time = replica.fetchState.retryTime { next = min(next ?? time, time) }
         }
         return next
     }
 
     private func isDue(_ replica: FollowerReplica, _ now: Duration) -> Bool {
-        replica.fetchState.retryTime ?? now <= now && replica.log.directory.failure == nil
+        replica.fetchState.retryTime ?? now <= now && replica.canFetch
     }
 
     func takeRequests(_ now: Duration, into requests: inout [ReplicaFetchRequest]) {
@@ -342,6 +342,39 @@ final class ReplicaFetcher {
             asked.fetchOffset == log.logEndOffset,
             replica.fetchState.retryTime == nil || replica.fetchState.isThrottled
         else { return }
+        guard log.worksInBackground, replica.mayTruncate(for: fetched, nodeID: context.nodeID) else {
+            return apply(fetched, asked, replica, now)
+        }
+        // After a failover hundreds of logs may diverge. Each is truncated in a turn of its own.
+        pauseForFileWork(replica, now) { [self] in
+            guard asked.currentLeaderEpoch == replica.leaderEpoch, asked.fetchOffset == log.logEndOffset
+            else { return }
+            apply(fetched, asked, replica, now)
+        }
+    }
+
+    /// Leaves a replica out of the requests until its log's file work has ended. Then runs `step`, unless the
+    /// replica has left or its log has moved, and waits for the file work of that too.
+    private func pauseForFileWork(
+        _ replica: FollowerReplica, _ now: Duration, then step: @escaping () -> Void = {}
+    ) {
+        delay(replica, until: now)
+        replica.fileWaitCount += 1
+        let log = replica.log
+        log.afterFileWork { [self] in
+            if replica.fetcher === self, replica.log === log { step() }
+            log.afterFileWork { [context] in
+                replica.fileWaitCount -= 1
+                context.hasEffects = true
+            }
+        }
+    }
+
+    private func apply(
+        _ fetched: FetchedPartition, _ asked: ReplicaFetchPartition, _ replica: FollowerReplica,
+        _ now: Duration
+    ) {
+        let log = replica.log
         do {
             switch fetched.result {
             case .records(let records):
@@ -372,6 +405,10 @@ final class ReplicaFetcher {
                 try replica.startAnew(at: start)
             case .failed: delay(replica, now)
             }
+        } catch .awaitsFileWork {
+            pauseForFileWork(replica, now)
+            // Back off, because the work may fail again and again.
+            delay(replica, now)
         } catch {
             // Once is enough of what is tried again and again.
             if !replica.fetchState.hasRefused {

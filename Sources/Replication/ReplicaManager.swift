@@ -35,9 +35,6 @@ public final class ReplicaManager {
     /// What could not be done for want of room or descriptors, and is tried again.
     private var postponed = PartitionTable<(assignment: PartitionAssignment, nodeID: Int32)>()
 
-    /// Deleted partitions whose logs could not be put away yet.
-    private var undeleted = PartitionTable<Void>()
-
     /// - Parameters:
     ///   - throttles: shared by the lanes of the broker.
     ///   - newID: 128 random bits, for the names of directories that wait to be deleted.
@@ -217,7 +214,7 @@ public final class ReplicaManager {
     /// - Returns: of the partitions that are online again.
     @discardableResult
     public func retry() -> [RoleChange] {
-        for (partition, _) in undeleted { try? delete(partition) }
+        logs.retryDeletions()
         var changes: [RoleChange] = []
         for (partition, waiting) in postponed {
             let change = apply(waiting.assignment, nodeID: waiting.nodeID)
@@ -229,10 +226,6 @@ public final class ReplicaManager {
     }
 
     private func log(for assignment: PartitionAssignment) throws(ReplicaError) -> PartitionLog {
-        if undeleted[assignment.partition] != nil {
-            // The present log is of a topic that was deleted.
-            do { try delete(assignment.partition) } catch { throw .log(assignment.partition, error) }
-        }
         if let log = logs[assignment.partition] {
             log.updateConfiguration(assignment.settings)
             return log
@@ -260,19 +253,8 @@ public final class ReplicaManager {
         postponed[partition] = nil
         if case .follower(let follower) = replicas.removeValue(forKey: partition) { follower.end() }
         if logs[partition] == nil { return }
-        do {
-            try delete(partition)
-        } catch {
-            logger.log(
-                .error, "log not deleted", [LogField("partition", partition), LogField("reason", error)])
-        }
-    }
-
-    private func delete(_ partition: TopicPartition) throws(LogError) {
-        undeleted[partition] = ()
         let id = newID()
-        try logs.delete(partition, id: (id.high, id.low))
-        undeleted[partition] = nil
+        logs.delete(partition, id: (id.high, id.low))
     }
 
     /// A log that is in use has moved to another log directory.

@@ -94,6 +94,8 @@ final class LaneFixture {
         lanes.host(NodeAssembly.services)
         // `settle` syncs what it has written, without the pauses of a lane that expects more.
         logLane.holdsSyncs = false
+        // File work runs at once, so that tests need not wait for another thread.
+        core.logs.fileWorker.submit = nil
         if hasBegun { lanes.first.begin(MetadataImage()) }
         self.lanes = lanes
         let watch = BootstrapWatch(sink.logger())

@@ -95,9 +95,9 @@ struct BackgroundWorkTests {
         busy.compact()
         var hasRun = false
         busy.node.disk.beforeOperation = { [cleaner = busy.cleaner] operation, _ in
-            if operation == .syncDirectory { hasRun = cleaner.runNext() }
+            if operation == .syncDirectory, cleaner.runNext() { hasRun = true }
         }
-        try busy.manager.delete(BusyLog.partition, id: (1, 2))
+        busy.manager.delete(BusyLog.partition, id: (1, 2))
         #expect(hasRun)
         #expect(busy.failures == [])
     }
@@ -127,7 +127,7 @@ struct BackgroundWorkTests {
         busy.node.disk.install(
             DiskFaultPlan([DiskFault([.sync], trigger: .nth(1), effect: .fail(.inputOutput))]))
         round.syncLogs()
-        while busy.manager.applyRound(round) {}
+        busy.manager.applyRound(round)
         #expect(busy.failures.map(\.errno) == [.inputOutput])
     }
 
@@ -162,6 +162,21 @@ struct BackgroundWorkTests {
         #expect(try busy.log.purgedEndOffset == Offset(7))
     }
 
+    @Test("a swap that has begun ends before a move reads the log")
+    func swapBeforeMove() throws {
+        let busy = try BusyLog()
+        try busy.append(30)
+        try busy.manager.checkpoint()
+        let threads = SimulatedFileThreads()
+        busy.manager.fileWorker.submit = { threads.add($1, then: $2) }
+        busy.compact()
+        busy.cleaner.runNext()
+        busy.compact()
+        let byteCount = try busy.log.byteCount
+        _ = try busy.beginMove()
+        #expect(try busy.log.byteCount < byteCount)
+    }
+
     @Test("no overlap fails a healthy disk or changes the records", arguments: 1...6 as ClosedRange<UInt64>)
     func overlaps(seed: UInt64) throws {
         let busy = try BusyLog()
@@ -171,7 +186,7 @@ struct BackgroundWorkTests {
         for _ in 0..<150 {
             switch random.next() % 16 {
             case 0:
-                try busy.manager.delete(BusyLog.partition, id: busy.newID())
+                busy.manager.delete(BusyLog.partition, id: busy.newID())
                 try busy.create()
             case 1: try busy.truncate(keeping: Int.random(in: 0...busy.expected.count, using: &random))
             case 2:
@@ -230,7 +245,7 @@ private final class OtherThreads {
         }
         guard isRoundSynced else { return interrupt() }
         self.round = nil
-        while busy.manager.applyRound(round) {}
+        busy.manager.applyRound(round)
         try round.writeFiles()
         try busy.manager.finish(round)
     }

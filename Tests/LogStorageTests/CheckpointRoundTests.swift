@@ -61,7 +61,7 @@ struct CheckpointRoundTests {
         // What comes meanwhile is the next round's.
         try append(10, to: log, node)
         let before = node.disk.count(.sync) + node.disk.count(.syncDirectory)
-        while node.manager.applyRound(round) {}
+        node.manager.applyRound(round)
         #expect(node.disk.count(.sync) + node.disk.count(.syncDirectory) == before)
         #expect(round.needsFiles)
         try round.writeFiles()
@@ -84,7 +84,7 @@ struct CheckpointRoundTests {
         try cut(at: 0)
         round.syncLogs()
         try cut(at: 1)
-        while node.manager.applyRound(round) {}
+        node.manager.applyRound(round)
         try cut(at: 2)
         try round.writeFiles()
         try node.manager.finish(round)

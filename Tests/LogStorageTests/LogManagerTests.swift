@@ -161,29 +161,6 @@ struct LogManagerTests {
         try node.manager.checkpoint()
     }
 
-    @Test("retention deletes some segments at a time, and goes on until all are gone that may")
-    func retentionInPieces() throws {
-        let node = try Node()
-        var settings = LogFixture.smallSegments()
-        settings.segmentByteCount = 200
-        settings.retentionByteCount = 0
-        settings.retentionMilliseconds = -1
-        for number in 0..<3 {
-            let log = try node.manager.create(partition(number), settings: settings)
-            try node.append(30, to: log)
-            log.advanceHighWatermark(to: log.logEndOffset)
-        }
-        let count = node.manager.all.reduce(0) { $0 + $1.segmentCount }
-        #expect(count > 3 * LogManager.deletionLimit / 2)
-        var deleted = [node.manager.maintain()]
-        while let last = deleted.last, last == LogManager.deletionLimit {
-            deleted.append(node.manager.deleteOldSegments())
-        }
-        #expect(deleted.allSatisfy { $0 <= LogManager.deletionLimit })
-        #expect(deleted.reduce(0, +) == count - 3)
-        #expect(node.manager.all.allSatisfy { $0.segmentCount == 1 })
-    }
-
     @Test("a directory in use, of another node or of another cluster is refused, with the remedy")
     func refusals() throws {
         let node = try Node(directories: ["/one"])
@@ -216,7 +193,7 @@ struct LogManagerTests {
         settings.fileDeleteDelayMilliseconds = 60_000
         let log = try node.manager.create(partition(0), settings: settings)
         try node.append(10, to: log)
-        try node.manager.delete(partition(0), id: (1, 2))
+        node.manager.delete(partition(0), id: (1, 2))
         #expect(node.manager[partition(0)] == nil)
         let again = try node.manager.create(partition(0), settings: settings)
         #expect(again.logEndOffset == .zero)

@@ -135,7 +135,7 @@ struct LogMoveTests {
         node.manager.cancelMove(of: Self.partition)
         #expect(try directories(node) == [log.path])
         _ = try node.manager.beginMove(of: Self.partition, to: target, id: (1, 2))
-        try node.manager.delete(Self.partition, id: (3, 4))
+        node.manager.delete(Self.partition, id: (3, 4))
         #expect(try directories(node).count == 1)
         #expect(node.manager.move(of: Self.partition) == nil)
     }

@@ -99,7 +99,7 @@ struct LogReleaseTests {
         }
         let other = try manager.create(
             TopicPartition(topic: "other", partition: 0), settings: LogFixture.smallSegments())
-        try manager.delete(LogFixture.partition, id: (1, 2))
+        manager.delete(LogFixture.partition, id: (1, 2))
         #expect(deleted == nil)
         let writes = disk.count(.write)
         let isWriting = appendMethod == .queued && (moment == .flushed || moment == .submitted)

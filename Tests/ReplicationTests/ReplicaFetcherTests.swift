@@ -435,6 +435,35 @@ struct FollowerLogTests {
         #expect(replica.log.segmentCount == 3)
     }
 
+    @Test("logs that diverge are truncated one in a turn, and fetched again when that is durable")
+    func truncationsInBackground() throws {
+        let follower = try FollowerFixture()
+        let partitions = (0..<3).map { TopicPartition(topic: FollowerFixture.partition.topic, partition: $0) }
+        let replicas = try partitions.map { try follower.follow($0) }
+        func answerAll(_ result: () -> FetchedPartition.Result) throws {
+            let answers = partitions.map {
+                FetchedPartition(partition: $0, highWatermark: .zero, logStartOffset: .zero, result: result())
+            }
+            follower.fixture.manager.handleFetchResponse(
+                ReplicaFetchResponse(sessionID: 7, partitions: answers), to: try follower.poll(), now: .zero)
+        }
+        for offset in 0..<2 as Range<Int64> { try answerAll { follower.records(1, at: offset) } }
+        let threads = SimulatedFileThreads()
+        follower.fixture.manager.logs.fileWorker.submit = { threads.add($1, then: $2) }
+        try answerAll { .diverging(DivergingEpoch(epoch: LeaderEpoch(0), endOffset: Offset(1))) }
+        threads.watch(follower.fixture.disk)
+        var truncated = 0
+        while !threads.isIdle {
+            if replicas.allSatisfy({ $0.fileWaitCount > 0 }) { #expect(follower.requests().isEmpty) }
+            threads.step()
+            let count = replicas.count { $0.log.logEndOffset == Offset(1) }
+            #expect(count <= truncated + 1)
+            truncated = count
+        }
+        #expect(threads.laneSyncs == [])
+        #expect(try follower.poll().partitions.map(\.fetchOffset) == [Offset(1), Offset(1), Offset(1)])
+    }
+
     @Test("the high watermark on disk never is above records that were cut off")
     func highWatermark() throws {
         let follower = try FollowerFixture()

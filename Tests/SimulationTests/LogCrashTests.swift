@@ -18,7 +18,8 @@ struct LogCrashTests {
     private static let mustBeMet = [
         "crashes", "power losses", "interrupted starts", "truncations", "truncations into gaps",
         "checkpoints in steps",
-        "prefix deletions", "retentions", "deletions", "beginnings", "groups", "rounds", "rounds given up",
+        "steps of file work", "prefix deletions", "retentions", "deletions", "beginnings", "groups", "rounds",
+        "rounds given up",
     ]
 
     @Test(

@@ -15,7 +15,8 @@ extension LogSimulation {
     }
 
     private func goOnCompacting() throws {
-        guard let round else { return }
+        guard let round, !swap.isRunning else { return }
+        if let failure = swap.failure.take() { return endRound(because: .log(failure)) }
         do {
             if let group {
                 self.group = nil
@@ -53,9 +54,15 @@ extension LogSimulation {
     private func commit(_ group: CleanedGroup, of round: CleaningRound) throws {
         note("commit \(group.baseOffset)")
         let offsets = group.baseOffset.rawValue..<group.nextBaseOffset.rawValue
+        try finishFileWork()
+        swap.isRunning = true
         do {
-            guard try log.commit(group, of: round.plan) else { return endRound(because: .cancelled) }
+            guard try log.commit(group, of: round.plan, then: { [unowned self] in swap = (false, $0) }) else {
+                swap.isRunning = false
+                return endRound(because: .cancelled)
+            }
         } catch {
+            swap = (false, nil)
             // Half way: the next start finds either what was there or what has come in its place.
             if directory.failure != nil { model.commitCompaction(of: offsets) }
             throw error

@@ -11,6 +11,12 @@ extension LogSimulation {
     func step() throws {
         // Deleted, and refused when it was to be made anew.
         guard log != nil else { return try create() }
+        if let fileThreads, !fileThreads.isIdle, holdGenerator.chance(1, in: 2) {
+            note("file work")
+            fileThreads.step()
+            count("steps of file work")
+            return try noteProgress()
+        }
         switch generator.next() % (onlyOperates ? 109 : 121) {
         case 0..<42: try append()
         case 42..<53: flush()
@@ -39,6 +45,7 @@ extension LogSimulation {
     func noteProgress() throws {
         // A log that never held a record is nowhere but in the metadata.
         if log.pendingCreation == nil { existence = .there }
+        try noteRetention()
         try check(
             log.logEndOffset.rawValue == model.endOffset,
             "log ends at \(log.logEndOffset), model \(model.endOffset)")
@@ -51,6 +58,21 @@ extension LogSimulation {
             "not compacted any more: \(log.uncleanableReason ?? "")")
         model.syncedOffset = max(model.syncedOffset, log.syncedEndOffset.rawValue)
         model.writtenOffset = max(model.writtenOffset, log.writtenEndOffset.rawValue)
+    }
+
+    private func noteRetention() throws {
+        let start = max(log.logStartOffset, log.notedLogStartOffset).rawValue
+        guard start > model.startOffset, possibleBeginning == nil else { return }
+        try check(
+            start <= model.highWatermark,
+            "retention went to \(start), beyond the high watermark \(model.highWatermark)")
+        model.startOffset = max(model.startOffset, log.logStartOffset.rawValue)
+    }
+
+    /// For an operation that would end the log's file work itself: the model has to see the result first.
+    func finishFileWork() throws {
+        log.finishFileWork()
+        try noteRetention()
     }
 
     private func flush() {
@@ -75,6 +97,7 @@ extension LogSimulation {
 
     /// - Parameter intoGap: where compaction has left one.
     func truncate(intoGap: Bool = false) throws {
+        try finishFileWork()
         let start = log.logStartOffset.rawValue
         // What is replicated is cut off only where leaders are elected uncleanly.
         let isDeep = isCompacted && (intoGap || generator.chance(1, in: 2))
@@ -91,7 +114,10 @@ extension LogSimulation {
         let highest = max(model[target].batchOffset, start)
         possibleEnd = lowest
         // Of a batch that compaction has dropped, nothing holds the target.
-        let end = try log.truncate(to: Offset(target)).rawValue
+        let end = try log.truncate(to: Offset(target), inBackground: true).rawValue
+        // Waits for the truncation's file work, as the next append would.
+        try log.checkChangeable()
+        try directory.checkOnline()
         try check(
             end >= lowest && end <= highest, "truncated to \(end), expected \(lowest) to \(highest)")
         if model[target].compaction.isGone { count("truncations into gaps") }
@@ -104,6 +130,7 @@ extension LogSimulation {
     /// What a follower does whose leader's log begins behind the end of its own, or ends before its start.
     private func beginAnew() throws {
         guard generator.chance(1, in: 2) else { return }
+        try finishFileWork()
         let target = Int64(generator.next() % UInt64(model.endOffset + 10))
         note("begin anew at \(target)")
         possibleBeginning = target
@@ -158,15 +185,7 @@ extension LogSimulation {
 
     private func retain() throws {
         note("retention")
-        possibleStart = model.highWatermark
         if manager.maintain() > 0 { count("retentions") }
-        if directory.failure != nil { return }
-        try check(
-            log.logStartOffset.rawValue <= model.highWatermark
-                || log.logStartOffset.rawValue == model.startOffset,
-            "retention went to \(log.logStartOffset), beyond the high watermark \(model.highWatermark)")
-        model.startOffset = max(model.startOffset, log.logStartOffset.rawValue)
-        possibleStart = nil
     }
 
     func checkpoint() throws {
@@ -185,11 +204,14 @@ extension LogSimulation {
             checkpointRound = (manager.beginCheckpoint(), 1)
             return
         }
+        if isApplyingRound { return }
         note("step \(step) of the checkpoint")
         checkpointRound = step < 4 ? (round, step + 1) : nil
         switch step {
         case 1: round.syncLogs()
-        case 2: while manager.applyRound(round) {}
+        case 2:
+            isApplyingRound = true
+            manager.applyRound(round) { [unowned self] in isApplyingRound = false }
         case 3:
             try round.writeFiles()
             let written = store.directories[0].checkpoints[Self.partition].logStartOffset
@@ -210,21 +232,20 @@ extension LogSimulation {
     private func delete() throws {
         guard generator.chance(1, in: 2) else { return }
         note("delete")
-        let before = existence
         existence = .undecided
-        do {
-            try manager.delete(Self.partition, id: (generator.next(), generator.next()))
-        } catch {
-            // A full disk leaves the log as it was.
-            if directory.failure == nil { existence = .there }
-            throw error
-        }
-        // In a directory that has failed only this process is without the log: it lies there as it was.
-        existence = directory.failure == nil ? .deleted : before
+        possibleStart = max(possibleStart ?? 0, log.notedLogStartOffset.rawValue)
+        manager.delete(Self.partition, id: (generator.next(), generator.next()))
         log = nil
         round = nil
         group = nil
         count("deletions")
+        for _ in 0..<holdGenerator.next() % 5 { fileThreads?.step() }
+        if fileThreads?.isIdle ?? true {
+            // A full disk may have refused the rename.
+            try manager.deletions.finish(Self.partition)
+            // In a directory that has failed only this process is without the log.
+            if directory.failure == nil { existence = .deleted }
+        }
         switch onlyOperates ? 0 : generator.next() % 3 {
         case 0: try create()
         case 1: try kill()
@@ -235,6 +256,8 @@ extension LogSimulation {
     /// A new log under the name of one that is gone.
     func create() throws {
         note("create")
+        // Until then a start may find the old log, so the model has to stay.
+        try manager.deletions.finish(Self.partition)
         if directory.failure != nil {
             _ = try manager.create(Self.partition, settings: settings)
             throw fail("a log was made in a directory that has failed")

@@ -43,6 +43,12 @@ final class LogSimulation {
     var group: CleanedGroup?
     /// A checkpoint that is under way, and its next step.
     var checkpointRound: (round: CheckpointRound, step: Int)?
+    /// Whether that checkpoint waits for leader epoch files.
+    var isApplyingRound = false
+    /// Whether the swap of a compacted segment is under way, and the error that has ended the last one.
+    var swap: (isRunning: Bool, failure: LogError?) = (false, nil)
+    /// Runs file work between the operations, for two of three seeds. Otherwise it runs at once.
+    var fileThreads: SimulatedFileThreads?
 
     /// The log start that a checkpoint has made durable.
     var durableStart: Int64 = 0
@@ -117,7 +123,12 @@ final class LogSimulation {
 
     /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
     private func leaveProcess() throws {
+        // Retention writes the next log start offset down before the log shows it.
+        if let log { possibleStart = max(possibleStart ?? 0, log.notedLogStartOffset.rawValue) }
         manager?.all.forEach { $0.abandon() }
+        fileThreads = nil
+        isApplyingRound = false
+        swap = (false, nil)
         round = nil
         group = nil
         checkpointRound = nil
@@ -143,6 +154,11 @@ final class LogSimulation {
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
         manager = LogManager(
             store: store, lane: LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod))
+        if seed % 3 != 0 {
+            let threads = SimulatedFileThreads()
+            manager.fileWorker.submit = { threads.add($1, then: $2) }
+            fileThreads = threads
+        }
         census.note(store, "store")
         census.note(queue, "queue")
         census.note(manager, "manager")
@@ -221,6 +237,7 @@ final class LogSimulation {
     func goOnWithRoom() throws {
         note("room again")
         // What the full disk has refused of it would be told now.
+        fileThreads?.runAll()
         checkpointRound = nil
         directory.watch()
         guard log != nil else { return try create() }

@@ -57,14 +57,21 @@ final class BrokerMembership {
     /// This node's own controller has registered the broker, and there are no other nodes yet.
     func wasRegistered(_ registration: RegisterBroker, epoch: Int64) {
         self.registration = registration
-        adoptRegistration(epoch: epoch)
+        self.epoch = epoch
+        // A single node writes its epoch down too: another one may join before it starts again. Nothing is
+        // served yet, so the lane may wait.
+        core.logs.store.noteRegistration(brokerEpoch: epoch)
     }
 
-    /// Writes the epoch down before the broker acts in it. A single node does too: another one may join
-    /// before it starts again.
+    /// Writes the epoch down before the broker acts in it.
     private func adoptRegistration(epoch: Int64) {
-        self.epoch = epoch
-        core.logs.store.noteRegistration(brokerEpoch: epoch)
+        core.logs.noteRegistration(brokerEpoch: epoch) { [weak self] in
+            guard let self, state == .registering else { return }
+            self.epoch = epoch
+            state = joined == nil ? .serving : .learning
+            metadataMoved()
+            scheduleHeartbeat()
+        }
     }
 
     /// Other nodes have joined a broker that was alone and serves already.
@@ -85,11 +92,7 @@ final class BrokerMembership {
         client.send(registration, milliseconds: timeout) { [weak self] result in
             guard let self, state == .registering else { return }
             switch result {
-            case .success(let granted):
-                adoptRegistration(epoch: granted.epoch)
-                state = joined == nil ? .serving : .learning
-                metadataMoved()
-                scheduleHeartbeat()
+            case .success(let granted): adoptRegistration(epoch: granted.epoch)
             case .failure(let refusal):
                 // The metadata that this node lacks are on their way.
                 let isBehind = refusal.code == .staleBrokerEpoch

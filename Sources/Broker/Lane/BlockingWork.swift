@@ -8,6 +8,9 @@ typealias BlockingWork = SerialWorkers<BlockingResource>
 enum BlockingResource: Hashable, Sendable {
     /// A log directory, for its checkpoints and for removing files.
     case maintenance(of: String)
+    /// A log directory, for the jobs of `FileWorker`. These are short, and partitions may wait for them, so
+    /// they do not queue behind the removal of large files.
+    case logFiles(of: String)
     /// The log directories that the response to a request waits for.
     case directories(Set<String>)
     case metadataSnapshots

@@ -92,6 +92,9 @@ final class BrokerLane: @unchecked Sendable {
         messenger = ReplicaMessenger(core, controller)
         logEnds = LogEndReporter(core, controller)
         handover = Handover(core)
+        core.logs.fileWorker.submit = { [unowned self] directory, work, then in
+            awaitDisk(.logFiles(of: directory.path), work) { _ in then() }
+        }
         mover.moved = { [unowned self] in reportDirectory(of: $0) }
         // Clients may ask any lane for leaders.
         messenger.leaderLost = { [unowned siblings] id in

@@ -17,7 +17,6 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     private let workers: BlockingWork
     /// The paths of the log directories whose checkpoints are under way.
     private var checkpointing: Set<String> = []
-    private var isDeleting = false
 
     /// How often logs are offered for compaction, and the metadata for a snapshot.
     private static let compactionMilliseconds: Int64 = 1_000
@@ -79,17 +78,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     // MARK: Retention
 
     private func maintain() {
-        let deleted = core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
-        if !isDeleting { deleteMore(after: deleted) }
-    }
-
-    /// Deletes many segments in several steps, so that requests are served in between.
-    private func deleteMore(after count: Int) {
-        isDeleting = count >= LogManager.deletionLimit
-        guard isDeleting else { return }
-        core.lane.schedule(afterMilliseconds: Self.breathMilliseconds) { [self] in
-            deleteMore(after: core.logs.deleteOldSegments())
-        }
+        core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
     }
 
     // MARK: Checkpoints
@@ -102,18 +91,12 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             guard checkpointing.insert(directory.path).inserted else { continue }
             let round = core.logs.beginCheckpoint(of: opened)
             wait(for: directory, if: round.needsSync, { round.syncLogs() }) { [self] in
-                completeCheckpoint(round, of: directory)
+                core.logs.applyRound(round) { [self] in completeCheckpoint(round, of: directory) }
             }
         }
     }
 
     private func completeCheckpoint(_ round: CheckpointRound, of directory: LogDirectory) {
-        if core.logs.applyRound(round) {
-            core.lane.schedule(afterMilliseconds: Self.breathMilliseconds) { [self] in
-                completeCheckpoint(round, of: directory)
-            }
-            return
-        }
         let failure = Locked<LogError?>(nil)
         let write = { @Sendable in
             do throws(LogError) { try round.writeFiles() } catch { failure.withLock { $0 = error } }
@@ -128,9 +111,6 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             }
         }
     }
-
-    /// The pause between two steps that occupy the lane.
-    private static let breathMilliseconds: Int64 = 2
 
     /// Runs `work`, if it is needed, on the thread of a log directory, then `then` on this lane.
     private func wait(

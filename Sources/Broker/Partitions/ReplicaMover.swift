@@ -141,7 +141,8 @@ final class ReplicaMover: @unchecked Sendable {
     /// Goes on with the next.
     private func abandon(_ move: LogMove) {
         for source in sources where source.current === move { source.current = nil }
-        beginNext()
+        // The end of a move waits for the disk, and the move of a small log ends in the turn that begins it.
+        core.logs.fileWorker.later(in: move.source.directory) { [self] in beginNext() }
     }
 
     private func fail(_ partition: TopicPartition, _ error: LogError) {

@@ -22,7 +22,8 @@ enum ErrorMapping {
 
     static func code(_ error: LogError) -> ErrorCode {
         switch error {
-        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile: .kafkaStorageError
+        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile, .awaitsFileWork:
+            .kafkaStorageError
         case .offsetOutOfRange: .offsetOutOfRange
         case .batch(let error, _): code(error)
         case .batchTooLarge: .messageTooLarge

@@ -111,12 +111,13 @@ public final class LogCleaner: Sendable {
     /// - Parameters:
     ///   - logs: all logs of the lane.
     ///   - lane: identifies the lane among those that share this cleaner.
+    ///   - worker: removes the files of a segment whose round was cancelled.
     /// - Returns: true if a log could be compacted once its recovery point is checkpointed. The first time
     ///   this happens, the next search for a log comes after one second instead of `log.cleaner.backoff.ms`.
     @discardableResult
-    public func maintain(_ logs: [PartitionLog], lane: Int) -> Bool {
+    public func maintain(_ logs: [PartitionLog], lane: Int, worker: FileWorker = FileWorker()) -> Bool {
         if let outcome = state.withLock({ $0.outcomes.removeValue(forKey: lane) }) {
-            settle(outcome, logs, lane: lane)
+            settle(outcome, logs, lane: lane, worker)
         }
         let now = timeSource.monotonicNanoseconds()
         let isFree = state.withLock { state in
@@ -193,13 +194,17 @@ public final class LogCleaner: Sendable {
 
     /// Handles the result of a compaction step, on the thread that owns the log. If the step produced a
     /// segment, swaps it in and queues the next step. Otherwise ends the compaction round.
-    private func settle(_ outcome: Outcome, _ logs: [PartitionLog], lane: Int) {
+    private func settle(_ outcome: Outcome, _ logs: [PartitionLog], lane: Int, _ worker: FileWorker) {
         let round = outcome.round
         guard let log = logs.first(where: { $0.cleaning.cancellation === round.plan.cancellation }) else {
-            if case .success(.group(let group)) = outcome.result {
-                CleanedSegmentWriter.discard(group.baseOffset, round.plan)
+            guard case .success(.group(let group)) = outcome.result else { return release(lane) }
+            // The lane stays busy until the files are gone, because its next round may use their names.
+            let (baseOffset, plan) = (group.baseOffset, round.plan)
+            let discard = { @Sendable in CleanedSegmentWriter.discard(baseOffset, plan) }
+            // The job fails only in a log directory that is offline.
+            try? worker.start("compaction", in: plan.directory, for: self, discard) { _ in self.release(lane)
             }
-            return give(up: round, .cancelled, logs, lane: lane)
+            return
         }
         switch outcome.result {
         case .failure(let error): give(up: round, error, logs, lane: lane)
@@ -207,14 +212,27 @@ public final class LogCleaner: Sendable {
             log.finishCleaning(round.plan, summary)
             release(lane)
         case .success(.group(let group)):
-            do throws(LogError) {
-                guard try log.commit(group, of: round.plan) else {
-                    return give(up: round, .cancelled, logs, lane: lane)
-                }
-            } catch {
-                return give(up: round, .log(error), logs, lane: lane)
+            // The next call of `maintain` tries again.
+            guard log.prepareCommit(of: round.plan) else {
+                return state.withLock { $0.outcomes[lane] = outcome }
             }
-            state.withLock { $0.waiting.append(Offer(round: round, lane: lane)) }
+            commit(group, of: round, to: log, lane: lane)
+        }
+    }
+
+    /// Swaps in a segment, and queues the round's next step when that is durable.
+    private func commit(_ group: CleanedGroup, of round: CleaningRound, to log: PartitionLog, lane: Int) {
+        var failure: CleaningError?
+        do throws(LogError) {
+            let isTaken = try log.commit(group, of: round.plan) { failure = $0.map { .log($0) } }
+            if !isTaken { failure = .cancelled }
+        } catch {
+            failure = .log(error)
+        }
+        log.afterFileWork { [self] in
+            if let failure { return give(up: round, failure, [log], lane: lane) }
+            let offer = Offer(round: round, lane: lane)
+            state.withLock { $0.waiting.append(offer) }
             hasWork(self)
         }
     }

@@ -45,6 +45,7 @@ extension LogManager {
         guard let source = logs[partition] else { throw .closed(path: "\(partition)") }
         invariant(source.directory !== target.directory, "\(partition) is moved to where it is")
         removeCopy(of: partition)
+        try deletions.finish(partition)
         let directory = target.directory
         let path = LogLayout.path(directory.path, LogLayout.directoryName(partition, .future, id: id))
         do {
@@ -64,7 +65,9 @@ extension LogManager {
         let move = LogMove(of: source, to: target, future: future)
         moves[partition] = move
         // Pause compaction. It could remove a tombstone before it is copied, and the copy would keep the key.
+        // A swap that has begun cannot be cancelled, so it has to end first.
         source.cancelCleaning()
+        source.finishFileWork()
         source.copyInProgress = CopyInProgress()
         do {
             try copyMetadata(of: source, to: future)
@@ -108,9 +111,11 @@ extension LogManager {
         guard let move = moves.removeValue(forKey: partition) else { return }
         move.source.copyInProgress = nil
         move.future.abandon()
-        if move.target.directory.failure == nil {
-            store.removeDirectory(move.future.path, of: move.target.directory)
-        }
+        let (path, directory) = (move.future.path, move.target.directory)
+        let remove = { @Sendable [store] in store.removeDirectory(path, of: directory) }
+        guard directory.failure == nil else { return }
+        // `removeDirectory` logs its own errors.
+        try? fileWorker.start("removal of \(path)", in: directory, for: self, remove) { _ in }
     }
 
     /// Completes a move whose copy has nearly caught up. Copies the remaining batches, makes the copy the
@@ -124,6 +129,7 @@ extension LogManager {
     ) throws(LogError) -> PartitionLog? {
         guard let move = moves[partition] else { return nil }
         let (source, future, target) = (move.source, move.future, move.target)
+        source.finishFileWork()
         guard try move.finishCopying() else { return nil }
         try future.takeOver(source)
         // Checkpoint before the rename: otherwise a crash could lose the log start and expose deleted
@@ -146,40 +152,13 @@ extension LogManager {
         return future
     }
 
-    /// Closes the source log of a finished move and schedules its removal. If its disk has failed, the next
-    /// startup deals with the files.
+    /// Closes the source log of a finished move and renames its directory to `-delete`, durably. On a full
+    /// disk this is retried later. If the broker restarts before that, it finds both logs and keeps the one
+    /// with the higher leader epoch and end offset.
     private func retire(_ source: PartitionLog, id: (UInt64, UInt64)) {
-        source.abandon()
         checkpoints(of: source)?.remove(source.partition)
-        unnamedLeftovers.append((source, id))
-        putLeftoversAway()
-    }
-
-    /// Renames the directory that a finished move of `partition` left behind to `-delete`; throws if the disk
-    /// is full. Call this before creating a log: a new log at that path would otherwise be deleted in its
-    /// place.
-    func putAwayLeftover(of partition: TopicPartition) throws(LogError) {
-        putLeftoversAway()
-        guard let leftover = unnamedLeftovers.first(where: { $0.log.partition == partition }) else { return }
-        throw .noSpace(path: leftover.log.directory.path)
-    }
-
-    /// Renames the old directories of moved logs to `-delete`. On a full disk this is retried later. If the
-    /// broker restarts before that, it finds both logs and keeps the one with the higher leader epoch and end
-    /// offset.
-    func putLeftoversAway() {
-        guard !unnamedLeftovers.isEmpty else { return }
-        unnamedLeftovers.removeAll { leftover in
-            guard leftover.log.directory.failure == nil else { return true }
-            do throws(LogError) {
-                try putAway(leftover.log, id: leftover.id)
-                return true
-            } catch {
-                logger.log(
-                    .error, "moved log not removed",
-                    [LogField("path", leftover.log.path), LogField("reason", error)])
-                return false
-            }
-        }
+        deletions.add(source, id: id)
+        // The job logs its failure.
+        try? deletions.finish(source.partition)
     }
 }

@@ -145,6 +145,13 @@ public struct LeaderEpochCache: Sendable {
         unwrittenFrom = nil
     }
 
+    /// Records that another thread has written `copy`, an earlier state of this cache, to the file.
+    mutating func noteWritten(_ copy: LeaderEpochCache) {
+        isDirty = entries != copy.entries
+        let sharedCount = zip(entries, copy.entries).prefix { $0 == $1 }.count
+        unwrittenFrom = sharedCount < entries.count ? entries[sharedCount].startOffset : nil
+    }
+
     /// Parses a leader epoch checkpoint.
     /// - Parameter path: the file's path, for error messages.
     public init(parsing bytes: [UInt8], path: String) throws(StateFileError) {

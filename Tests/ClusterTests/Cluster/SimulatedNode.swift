@@ -66,6 +66,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         if assembly.store.directories.count < paths.count {
             throw LogStoreError.allOffline(reason: "one is left out")
         }
+        for lane in assembly.lanes.all { lane.core.logs.fileWorker.submit = Self.fileThreads(process) }
         cleaning = SimulatedCleaning(
             BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }
@@ -85,6 +86,20 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             guard let simulation = process?.simulation else { return false }
             simulation.schedule(after: simulation.random.next() % 100_000_000) { process?.run(work) }
             return true
+        }
+    }
+
+    /// A job of file work and its continuation are two events of the simulation.
+    private static func fileThreads(_ process: LaneProcess) -> FileWorker.Submit {
+        { [weak process] _, work, then in
+            guard let simulation = process?.simulation else { return }
+            simulation.schedule(after: simulation.random.next() % 3_000_000) { [weak process] in
+                process?.run(work)
+                guard let simulation = process?.simulation else { return }
+                simulation.schedule(after: simulation.random.next() % 1_000_000) { [weak process] in
+                    process?.run(then)
+                }
+            }
         }
     }
 

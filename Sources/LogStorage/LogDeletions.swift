@@ -1,0 +1,153 @@
+internal import Base
+internal import RecordFormat
+internal import SystemIO
+
+/// The logs of a lane that were deleted or moved away, until their files are gone.
+///
+/// A job of the `FileWorker` renames the directories of all logs that wait to `-delete`, with one sync, and
+/// then removes their offsets from the checkpoint files. In the other order, a crash could bring a log back
+/// without its log start offset. The files are removed after `file.delete.delay.ms`.
+final class LogDeletions {
+    /// A renamed directory whose files are to be removed.
+    struct Renamed: Sendable {
+        let path: String
+        let directory: LogDirectory
+        let dueMilliseconds: UInt64
+    }
+
+    private struct Rename: Sendable {
+        let partition: TopicPartition
+        let path: String
+        let target: String
+    }
+
+    /// A closed log whose directory may still have the partition's name.
+    private struct Entry {
+        let log: PartitionLog
+        let rename: Rename
+        var hasJob = false
+    }
+
+    private let store: LogStore
+    private let worker: FileWorker
+    private var entries: [Entry] = []
+    private var renamed: [Renamed] = []
+    /// The paths of the log directories for which the start of a job is scheduled.
+    private var scheduled: Set<String> = []
+
+    init(store: LogStore, worker: FileWorker) {
+        self.store = store
+        self.worker = worker
+    }
+
+    /// Closes a log and schedules the rename of its directory. In an offline log directory the files stay.
+    /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
+    func add(_ log: PartitionLog, id: (UInt64, UInt64)) {
+        // This cancels compaction, which would otherwise report the vanished files as a disk failure.
+        log.abandon()
+        let name = LogLayout.directoryName(log.partition, .delete, id: id)
+        let target = LogLayout.path(log.directory.path, name)
+        entries.append(
+            Entry(log: log, rename: Rename(partition: log.partition, path: log.path, target: target)))
+        schedule(in: log.directory)
+    }
+
+    /// Repeats the renames that have failed for lack of disk space or file descriptors.
+    func retry() { for entry in entries where !entry.hasJob { schedule(in: entry.log.directory) } }
+
+    /// Blocks until no deleted log of `partition` has the partition's name any more, also after a crash. Call
+    /// this before a log gets that name. Waits once for all deletions in the same log directory.
+    func finish(_ partition: TopicPartition) throws(LogError) {
+        while let entry = entries.first(where: { $0.rename.partition == partition }) {
+            let directory = entry.log.directory
+            var failure: LogError?
+            if !entry.hasJob { startJob(in: directory) { failure = $0 } }
+            // The jobs of the logs themselves still use the old paths.
+            for entry in entries { entry.log.finishFileWork() }
+            worker.finishJobs(of: self)
+            let remains = entries.contains { $0.log === entry.log }
+            if remains, let failure { throw failure }
+        }
+    }
+
+    /// Blocks until all renames have ended. A log whose rename fails is found by the next startup, which has
+    /// to recover it because it was not closed in order.
+    func close() {
+        for opened in store.directories { startJob(in: opened.directory) }
+        worker.finishAllJobs()
+        for entry in entries { store.opened(entry.log.directory)?.noteUnclean() }
+        entries = []
+    }
+
+    /// Returns the directories whose delay has passed, and forgets them.
+    func takeDue(at milliseconds: UInt64) -> [Renamed] {
+        defer { renamed.removeAll { $0.dueMilliseconds <= milliseconds } }
+        return renamed.filter { $0.dueMilliseconds <= milliseconds }
+    }
+
+    /// Starts the job in a later turn, so that it covers all partitions of a deleted topic.
+    private func schedule(in directory: LogDirectory) {
+        guard scheduled.insert(directory.path).inserted else { return }
+        worker.later(in: directory) { [self] in
+            scheduled.remove(directory.path)
+            startJob(in: directory)
+        }
+    }
+
+    private func startJob(in directory: LogDirectory, then: @escaping (LogError?) -> Void = { _ in }) {
+        let chosen = entries.indices.filter { !entries[$0].hasJob && entries[$0].log.directory === directory }
+        if chosen.isEmpty { return }
+        for index in chosen { entries[index].hasJob = true }
+        let renames = chosen.map { entries[$0].rename }
+        let checkpoints = store.opened(directory)?.checkpoints
+        let doneCount = Locked(0)
+        let work = { @Sendable in try Self.perform(renames, in: directory, checkpoints, doneCount) }
+        do {
+            try worker.start("deletion of logs", in: directory, for: self, work) { [self] error in
+                noteRenamed(doneCount.withLock { $0 }, of: renames, in: directory)
+                then(error)
+            }
+        } catch {
+            store.logger.log(.error, "deleted logs not renamed", [LogField("reason", error)])
+        }
+    }
+
+    /// - Parameter doneCount: receives how many of the first renames are durable, also after an error.
+    private static func perform(
+        _ renames: [Rename], in directory: LogDirectory, _ checkpoints: DirectoryCheckpoints?,
+        _ doneCount: Locked<Int>
+    ) throws {
+        let names = try directory.fileSystem.openDirectory(directory.path)
+        var count = 0
+        var failure: IOError?
+        do throws(IOError) {
+            for rename in renames {
+                try directory.fileSystem.rename(rename.path, to: rename.target)
+                count += 1
+            }
+        } catch {
+            guard error.meansNoRoom else { throw error }
+            failure = error
+        }
+        if count > 0 { try names.sync() }
+        doneCount.withLock { [count] in $0 = count }
+        // A new log of the same name needs this write, and would otherwise make it on the lane.
+        try checkpoints?.removeDurably(renames.prefix(count).map(\.partition))
+        if let failure { throw failure }
+    }
+
+    private func noteRenamed(_ doneCount: Int, of renames: [Rename], in directory: LogDirectory) {
+        let ended = Set(renames.map(\.target))
+        let done = Set(renames.prefix(doneCount).map(\.target))
+        let isOffline = directory.failure != nil
+        for index in entries.indices where ended.contains(entries[index].rename.target) {
+            entries[index].hasJob = false
+            let (log, target) = (entries[index].log, entries[index].rename.target)
+            guard done.contains(target) else { continue }
+            let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
+            let due = log.lane.monotonicMilliseconds.addingSaturated(delay)
+            renamed.append(Renamed(path: target, directory: directory, dueMilliseconds: due))
+        }
+        entries.removeAll { (isOffline ? ended : done).contains($0.rename.target) }
+    }
+}

@@ -1,0 +1,61 @@
+internal import Base
+internal import RecordFormat
+
+// Retention of a lane's logs, in two jobs of file work for each log:
+//
+// 1. The new log start offset is written to the checkpoint file. Logs whose jobs wait together share a write.
+// 2. The segments leave the log, and their files are renamed (`PartitionLog.deletePrefix`).
+//
+// Readers see the new log start offset only after the first job, so a crash does not bring back records that
+// were seen to be deleted.
+extension LogManager {
+    /// The most segments that one job deletes. Each needs a sync, which the jobs of other logs wait for.
+    static let deletionLimit = 16
+
+    /// Applies retention to all logs. An error of one log is logged and does not stop the others.
+    /// - Returns: the number of segments whose deletion has begun. More may follow when it has ended.
+    public func deleteOldSegments() -> Int { logs.values.reduce(0) { $0 + applyRetention(to: $1) } }
+
+    @discardableResult
+    private func applyRetention(to log: PartitionLog) -> Int {
+        guard log.directory.failure == nil, !log.isClosed else { return 0 }
+        guard !log.hasFileWork else {
+            applyRetentionLater(to: log)
+            return 0
+        }
+        do throws(LogError) {
+            let dueCount = try log.countOldSegments()
+            let count = log.worksInBackground ? min(dueCount, Self.deletionLimit) : dueCount
+            guard count > 0 else { return 0 }
+            let write = noteLogStart(of: log, at: log.segments[count].baseOffset)
+            // The deletion goes on if this write fails on a full disk, because it is what frees space.
+            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] _ in
+                self?.deletePrefix(count, of: log, hasMore: count < dueCount)
+            }
+            return count
+        } catch {
+            noteRetentionFailed(of: log, error)
+            return 0
+        }
+    }
+
+    private func applyRetentionLater(to log: PartitionLog) {
+        log.afterFileWork { [weak self] in self?.applyRetention(to: log) }
+    }
+
+    private func deletePrefix(_ count: Int, of log: PartitionLog, hasMore: Bool) {
+        guard log.directory.failure == nil, !log.isClosed else { return }
+        do throws(LogError) {
+            try log.deletePrefix(count) { [weak self] error in
+                if hasMore, error == nil { self?.applyRetentionLater(to: log) }
+            }
+        } catch {
+            noteRetentionFailed(of: log, error)
+        }
+    }
+
+    private func noteRetentionFailed(of log: PartitionLog, _ error: LogError) {
+        logger.log(
+            .error, "retention failed", [LogField("partition", log.partition), LogField("reason", error)])
+    }
+}
