@@ -102,11 +102,13 @@ struct SlowWorkTests {
         }
         let workers = node.node.lanes.first.workers
         func settle(_ path: String) {
-            // A checkpoint goes to its thread twice.
-            for _ in 0..<3 {
+            // A checkpoint goes to its thread twice, and has leader epochs written as file work in between.
+            for _ in 0..<6 {
                 node.advance(milliseconds: 10)
                 node.node.fireDueTimers()
-                BlockingCall.wait { done in _ = workers.submit(for: .maintenance(of: path)) { done(()) } }
+                for resource in [BlockingResource.maintenance(of: path), .logFiles(of: path)] {
+                    BlockingCall.wait { done in _ = workers.submit(for: resource) { done(()) } }
+                }
             }
         }
         func isCheckpointed(_ path: String) -> Bool {

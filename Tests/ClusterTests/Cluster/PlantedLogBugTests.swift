@@ -1,4 +1,5 @@
 import RecordFormat
+import Replication
 import SimulationKit
 import Testing
 
@@ -23,7 +24,14 @@ struct PlantedLogBugTests {
     @Test("a deleted key is found on a follower if logs forget their purges")
     func forgetsPurges() throws {
         try expectFinding("whose key was deleted", .deleteKeys) { simulation in
-            simulation.plantInNode = { $0.log(of: KeyWriter.Topic.state.partition)?.purgedEndOffset = .zero }
+            // Only leaders forget: a follower would write the offset again and again instead of appending.
+            simulation.plantInNode = { node in
+                let partition = KeyWriter.Topic.state.partition
+                guard node.replicas(with: partition).role(of: partition) == .leader else {
+                    return
+                }
+                node.log(of: partition)?.purgedEndOffset = .zero
+            }
         }
     }
 
