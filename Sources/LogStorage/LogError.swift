@@ -45,6 +45,9 @@ public enum LogError: Error, Sendable {
     case closed(path: String)
     /// A read with `DiskAccess.memoryOnly` needs the disk. Repeat it after the `DiskRead`.
     case notInMemory(DiskRead)
+    /// A follower's append has started file work that must end first. Nothing was appended; the follower
+    /// repeats the append after `PartitionLog.afterFileWork`.
+    case awaitsFileWork(path: String)
 }
 
 extension LogError {
@@ -100,6 +103,7 @@ extension LogError: CustomStringConvertible {
         case .stateFile(let error): return "\(error)"
         case .closed(let path): return "the log \(path) is closed"
         case .notInMemory(let read): return "the records are not yet loaded from \(read.directory.path)"
+        case .awaitsFileWork(let path): return "the log \(path) waits for the disk"
         }
     }
 }

@@ -60,6 +60,7 @@ final class Journal {
     /// The logs whose revocations are not durable yet.
     private var revoking: [JournaledLog] = []
     private var checkpoint: JournalCheckpoint?
+    let watchers = JournalWatchers()
     /// Checkpoints run until this frame is retired, however much room there is.
     private var wantedSequence: UInt64 = 0
 
@@ -203,6 +204,7 @@ final class Journal {
 
     /// Starts whatever is due: growth, a checkpoint and its syncs, revocations, the removal.
     func advance() {
+        defer { watchers.check(hasFailed: state == .failed) }
         guard let file, isOnline() else { return }
         switch state {
         case .open: advanceOpen(file)
@@ -336,9 +338,16 @@ final class Journal {
         state = .failed
         directory.fail(error)
         while let waiter = waiters.removeFirst() { waiter.log.commit?.noteJournalFailure(error) }
+        watchers.check(hasFailed: true)
     }
 
     // MARK: Waiting
+
+    /// Calls `then` once `isDone` returns true or the journal has failed. Does not block.
+    func watch(until isDone: @escaping () -> Bool, then: @escaping () -> Void) {
+        watchers.add(isDone, then)
+        advance()
+    }
 
     /// Blocks until `isDone` returns true, writing frames meanwhile.
     /// - Throws: if the directory fails, or a full disk keeps the journal from going on.

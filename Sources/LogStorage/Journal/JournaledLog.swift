@@ -105,7 +105,7 @@ final class JournaledLog {
     func noteSegmentSynced(through offset: Offset) {
         let wasAwaited = !isCheckpointed
         segmentEndOffset = offset
-        if wasAwaited { journal.advance() }
+        if wasAwaited || !journal.watchers.isEmpty { journal.advance() }
     }
 
     // MARK: Revocation

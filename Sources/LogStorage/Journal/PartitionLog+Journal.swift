@@ -24,22 +24,36 @@ extension PartitionLog {
         }
     }
 
+    /// Does the same without blocking, and then calls `step`; earlier if the log changes or fails meanwhile.
+    public func afterLeavingJournal(_ step: @escaping () -> Void) {
+        guard let journaled = commit.journaled, journaled.hasLiveEntries else { return step() }
+        let endOffset = logEndOffset
+        journaled.journal.watch(
+            until: { [self] in isClosed || logEndOffset != endOffset || journaled.leave() }, then: step)
+    }
+
     /// Voids the entries of a log that was deleted or moved away, in the background.
     func discardJournalEntries() { commit.journaled?.discard() }
 
     /// The newest frame with an entry of the log; 0 if there is none.
     var journalSequence: UInt64 { commit.journaled?.lastSequence ?? 0 }
 
-    /// Asks the journal to retire the frames up to `sequence`, so that a recovery point may pass their entries.
-    /// - Returns: whether they are retired.
-    func retireJournalEntries(through sequence: UInt64) -> Bool {
-        commit.journaled?.journal.retire(through: sequence) ?? true
+    /// Whether the frames up to `sequence` are retired, so that a recovery point may pass their entries.
+    func isRetired(_ sequence: UInt64) -> Bool { commit.journaled?.journal.isRetired(sequence) ?? true }
+
+    /// Has those frames retired, and calls `step` in a later turn; also if the journal fails.
+    func afterRetirement(through sequence: UInt64, _ step: @escaping () -> Void) {
+        guard let journal = commit.journaled?.journal else { return step() }
+        journal.watch(until: { [unowned journal] in journal.retire(through: sequence) }) { [self] in
+            afterFileWork(step)
+        }
     }
 
     /// Blocks until the frames up to `sequence` are retired.
     func awaitRetirement(through sequence: UInt64) throws(LogError) {
+        guard let journal = commit.journaled?.journal else { return }
         do {
-            try commit.journaled?.journal.wait { retireJournalEntries(through: sequence) }
+            try journal.wait { journal.retire(through: sequence) }
         } catch {
             throw directory.writeFailed(error)
         }
@@ -61,6 +75,7 @@ extension LogManager {
 
     /// Removes the lane's journals after its logs are closed. A journal that is still needed stays.
     func closeJournals() {
+        for journal in lane.journals { journal.watchers.removeAll() }
         for journal in lane.journals where journal.directory.failure == nil {
             do {
                 try journal.close()
