@@ -289,6 +289,8 @@ final class GroupCommit: AppendCompletionHandler {
             pendingPosition += Int64(write.byteCount)
             writtenEndOffset = write.endOffset
         case .synced:
+            // A blocking sync of the same file may have got this sync's error.
+            if let error = wave.directory.failure { return fail(error) }
             guard let index, let ticket = progress.completeSync(at: index) else { return }
             finishSync(ticket)
         }

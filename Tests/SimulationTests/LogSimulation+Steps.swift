@@ -191,7 +191,13 @@ extension LogSimulation {
         checkpointRound = step < 4 ? (round, step + 1) : nil
         switch step {
         case 1: round.syncLogs()
-        case 2: while manager.applyRound(round) {}
+        case 2:
+            // The round may wait for the journal, which a full disk can stop.
+            while manager.applyRound(round) {
+                guard manager.lane.poll(waitNanoseconds: nil) == 0 else { continue }
+                checkpointRound = (round, step)
+                return
+            }
         case 3:
             try round.writeFiles()
             let written = store.directories[0].checkpoints[Self.partition].logStartOffset
@@ -249,6 +255,6 @@ extension LogSimulation {
         possibleBeginning = nil
         listener.lostFrom = nil
         producers.removeAll()
-        adoptLog(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
     }
 }

@@ -25,6 +25,9 @@ final class LogSimulation {
     let settings: LogConfiguration
     let appendMethod: AppendMethod
     let recycleByteCount: Int64
+    /// Set for half of the seeds. Only a log with a topic ID uses the journal.
+    let topicID: TopicID?
+    private let journalOptions: JournalOptions
     var model = LogModel()
     private(set) var store: LogStore!
     private(set) var manager: LogManager!
@@ -97,8 +100,13 @@ final class LogSimulation {
         self.settings = settings
         self.generator = generator
         holdGenerator = SeededGenerator(seed: seed &+ 1)
+        topicID = seed % 2 == 0 ? TopicID(UniqueID(high: 7, low: 7)) : nil
+        var journalGenerator = SeededGenerator(seed: seed &+ 2)
+        var journalOptions = JournalSimulation.smallOptions(&journalGenerator)
+        journalOptions.demandCount = 0
+        self.journalOptions = journalOptions
         try start()
-        adoptLog(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
     }
 
     deinit { if let manager { manager.all.forEach { $0.abandon() } } }
@@ -141,8 +149,9 @@ final class LogSimulation {
             return UniqueID(high: nextID, low: nextID)
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
-        manager = LogManager(
-            store: store, lane: LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod))
+        let lane = LogLane(
+            queue: queue, timeSource: clock, appendMethod: appendMethod, journalOptions: journalOptions)
+        manager = LogManager(store: store, lane: lane)
         census.note(store, "store")
         census.note(queue, "queue")
         census.note(manager, "manager")
@@ -314,9 +323,7 @@ final class LogSimulation {
         note("start without end")
         disk.install(.losingPower(atChange: change))
         if (try? start()) != nil {
-            let settings = settings
-            let recovered = store.recoverLogs(settings: { _ in settings }, run: { $0.forEach { $0() } })
-            if let first = recovered.first { _ = try? manager.adopt(first) }
+            if let first = recoverLogs().first { _ = try? manager.adopt(first) }
         }
         disk.liftFaults()
         let hasLostPower = disk.hasLostPower
@@ -337,11 +344,17 @@ final class LogSimulation {
         return hasLostPower
     }
 
+    private func recoverLogs() -> [RecoveredPartition] {
+        let choice = FoundLogChoice.open(settings, topicID)
+        return store.recoverLogs(
+            choosing: { _, _ in choice }, newID: { UniqueID(high: 1, low: 1) },
+            run: { jobs in for job in jobs { job() } })
+    }
+
     /// Starts a new process and compares what it finds with the model.
     func restart(atLeast promised: Int64) throws {
         try start()
-        let settings = settings
-        let recovered = store.recoverLogs(settings: { _ in settings }, run: { jobs in jobs.forEach { $0() } })
+        let recovered = recoverLogs()
         listener.lostFrom = nil
         guard let first = recovered.first else {
             try check(existence != .there, "no log was recovered")

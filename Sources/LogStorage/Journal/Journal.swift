@@ -151,7 +151,11 @@ final class Journal {
             statistics.checkpointCount += 1
         }
         if !revoking.isEmpty { finishRevocations() }
-        // Last, and one at a time: an observer may append, or wait for this journal.
+        notifyWaiters()
+    }
+
+    /// One at a time, and when all else is up to date: an observer may append, or wait for this journal.
+    private func notifyWaiters() {
         while let waiter = waiters.first, waiter.sequence <= writtenSequence {
             _ = waiters.removeFirst()
             waiter.log.noteWritten(waiter.endOffset, in: waiter.sequence)
@@ -343,6 +347,8 @@ final class Journal {
     /// Blocks until `isDone` returns true, writing frames meanwhile.
     /// - Throws: if the directory fails, or a full disk keeps the journal from going on.
     func wait(until isDone: () -> Bool) throws(IOError) {
+        // The caller may be an observer, ahead of other logs in the same frame.
+        notifyWaiters()
         while !isDone() {
             advance()
             write()

@@ -45,15 +45,15 @@ struct JournalReplay: Sendable {
     private func replay(_ path: String, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
         let contents = try JournalContents(reading: try fileSystem.open(path, .read))
         var damage = contents.damage
-        var logs: [TopicPartition: [JournalEntry]] = [:]
+        var logs = PartitionTable<[JournalEntry]>()
         for frame in contents.liveFrames {
             do {
                 for entry in try contents.entries(of: frame) {
-                    if entry.kind == .revocation {
-                        logs[entry.partition] = nil
-                    } else {
-                        logs[entry.partition, default: []].append(entry)
-                    }
+                    // Taken out of the table, so that the array is not copied.
+                    var earlier = logs.removeValue(forKey: entry.partition) ?? []
+                    guard entry.kind != .revocation else { continue }
+                    earlier.append(entry)
+                    logs[entry.partition] = earlier
                 }
             } catch {
                 damage = "\(error)"
@@ -99,10 +99,13 @@ struct JournalReplay: Sendable {
     private func restore(_ all: [JournalEntry]) throws -> DurableEnds {
         guard let last = all.last else { return [:] }
         let path = LogLayout.path(directory.path, LogLayout.directoryName(last.partition))
-        guard try belongs(path, to: last.topicID) else { return [:] }
+        guard try fileSystem.attributes(of: path) != nil, try belongs(path, to: last.topicID) else {
+            return [:]
+        }
         let entries = all.filter { $0.topicID == last.topicID }
         var runs: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
-        for (baseOffset, inSegment) in Dictionary(grouping: entries, by: \.segmentBaseOffset) {
+        let segments = Dictionary(grouping: entries, by: \.segmentBaseOffset)
+        for (baseOffset, inSegment) in segments.sorted(by: { $0.key < $1.key }) {
             guard let file = try open(LogLayout.path(path, LogLayout.fileName(.log, baseOffset))) else {
                 continue
             }

@@ -1,0 +1,331 @@
+import Base
+import RecordFormat
+import SimulationKit
+import SystemIO
+
+@testable import LogStorage
+
+/// Several logs on two lanes and in two log directories, with journals so small that they fill up every few
+/// appends. Random operations come from a seed, and each start compares the logs with their `JournalModel`.
+final class JournalSimulation {
+    struct Lane {
+        let manager: LogManager
+        let queue: SimulatedAppendQueue
+    }
+
+    let seed: UInt64
+    var generator: SeededGenerator
+    let disk: SimulatedDisk
+    let census: Census
+    private(set) var models: [JournalModel] = []
+    private(set) var store: LogStore!
+    private(set) var lanes: [Lane] = []
+    /// The checkpoint of each lane that other operations interrupt, and its next step.
+    var checkpointRounds: [Int: (round: CheckpointRound, step: Int)] = [:]
+    /// What the run has covered, by name.
+    private(set) var counts: [String: Int] = [:]
+    var nextNumber: UInt32 = 0
+    /// An operation has thrown, because of a fault of the disk.
+    var wasRefused = false
+
+    private let sink = RecordingLogSink()
+    private let options: JournalOptions
+    private let recycleByteCount: Int64
+    private let bug: PlantedJournalBug?
+    private var steps: [String] = []
+
+    private static let directoryPaths = ["/a", "/b"]
+    private static let logCount = 6
+
+    init(seed: UInt64, bug: PlantedJournalBug? = nil, trace: OperationTrace? = nil) throws {
+        self.seed = seed
+        self.bug = bug
+        var generator = SeededGenerator(seed: seed)
+        disk = SimulatedDisk(seed: generator.next(), trace: trace)
+        census = Census(disk)
+        options = Self.smallOptions(&generator)
+        recycleByteCount = generator.chance(2, in: 3) ? 1 << 20 : 0
+        self.generator = generator
+        for number in 0..<Self.logCount {
+            // Most logs share a lane, so that its frames have entries of several logs.
+            models.append(
+                JournalModel(
+                    TopicPartition(topic: "events", partition: Int32(number)), laneIndex: number < 4 ? 0 : 1,
+                    settings: drawSettings(), topicID: TopicID(newID())))
+        }
+        try restart { _ in 0 }
+    }
+
+    deinit { abandonLogs() }
+
+    static func smallOptions(_ generator: inout SeededGenerator) -> JournalOptions {
+        var options = JournalOptions()
+        options.demandCount = generator.chance(1, in: 6) ? 1 : 0
+        options.bulkByteCount = 1024 << Int(generator.next() % 4)
+        options.frameByteCount = 8 << 10
+        options.growthByteCount = 16 << 10
+        options.maximumByteCount = 16 << (10 + Int(generator.next() % 3))
+        options.writeBackByteCount = 1024 << Int(generator.next() % 4)
+        return options
+    }
+
+    private func drawSettings() -> LogConfiguration {
+        var settings = LogConfiguration()
+        settings.segmentByteCount = 2000 + draw(4000)
+        settings.indexIntervalByteCount = draw(512)
+        settings.fileDeleteDelayMilliseconds = 0
+        settings.preallocatesSegments = generator.chance(3, in: 4)
+        settings.retentionByteCount = 1500
+        settings.retentionMilliseconds = -1
+        settings.minimumCleanableDirtyRatio = 0
+        if generator.chance(1, in: 3) { settings.cleanupPolicy = .compact }
+        return settings
+    }
+
+    func draw(_ limit: Int) -> Int { Int(generator.next() % UInt64(limit)) }
+
+    func newID() -> UniqueID { UniqueID(high: generator.next(), low: generator.next()) }
+
+    func note(_ step: String) { steps.append(step) }
+
+    func count(_ what: String, _ amount: Int = 1) { counts[what, default: 0] += amount }
+
+    func fail(_ message: String) -> SimulationFailure {
+        SimulationFailure(
+            description: "seed \(seed): \(message)\nlast steps: \(steps.suffix(60).joined(separator: "; "))\n"
+                + "last log lines: \(sink.lines.suffix(8).map(\.text).joined(separator: "\n"))")
+    }
+
+    func check(_ condition: Bool, _ message: @autoclosure () -> String) throws {
+        if !condition { throw fail(message()) }
+    }
+
+    func compare(_ model: JournalModel, with log: PartitionLog?, promised: Int64) throws {
+        if let difference = try model.compare(with: log, promised: promised) { throw fail(difference) }
+    }
+
+    // MARK: Disks that fail
+
+    var offlinePaths: [String] { store.directories.map(\.directory).filter { $0.failure != nil }.map(\.path) }
+
+    var isTroubled: Bool { wasRefused || disk.hasLostPower || store.lacksRoom || !offlinePaths.isEmpty }
+
+    /// Runs operations until one meets a fault. Appends and completions then go on for a while, because a
+    /// wrong acknowledgement would come after the fault.
+    func operate(_ stepCount: Int) throws {
+        for _ in 0..<stepCount where !isTroubled { try attempt(step) }
+        for _ in 0..<20 where isTroubled && !disk.hasLostPower { try attempt(traffic) }
+    }
+
+    private func attempt(_ operation: () throws -> Void) throws {
+        do {
+            try operation()
+        } catch let failure as SimulationFailure {
+            throw failure
+        } catch {
+            try check(disk.hasFaults, "refused on a working disk: \(error)")
+            note("refused: \(error)")
+            wasRefused = true
+        }
+    }
+
+    /// A full disk has room again: the logs hold what they held, and go on without a restart.
+    func resumeWithRoom() throws {
+        note("room again")
+        disk.liftFaults()
+        wasRefused = false
+        checkpointRounds = [:]
+        store.watchDirectories()
+        for lane in lanes { lane.manager.putLeftoversAway() }
+        for model in models {
+            lanes[model.laneIndex].manager.cancelMove(of: model.partition)
+            guard let log = model.log else { continue }
+            try log.syncNow()
+            try compare(model, with: log, promised: model.writtenOffset)
+            model.noteEnd()
+        }
+        for model in models where model.log == nil { try create(model) }
+    }
+
+    // MARK: Ends of the process
+
+    /// Operations, and one of the ways in which a process ends.
+    func live() throws {
+        switch draw(8) {
+        case 0:
+            try operate(20 + draw(100))
+            try stopInOrder()
+        case 1:
+            try operate(20 + draw(100))
+            try kill()
+        case 2, 3, 4:
+            try operate(20 + draw(100))
+            try crash(startsLosingPowerAt: generator.chance(1, in: 3) ? 1 + draw(30) : nil)
+        default:
+            disk.install(.losingPower(atChange: 1 + draw(300)))
+            try operate(20 + draw(100))
+            close()
+            try crash()
+        }
+    }
+
+    func close() {
+        guard !isTroubled else { return }
+        note("close")
+        for lane in lanes { lane.manager.close() }
+        store.markCleanShutdown()
+    }
+
+    private func stopInOrder() throws {
+        close()
+        try check(journalPaths.isEmpty, "an orderly stop has left \(journalPaths)")
+        disk.crash(&generator)
+        try leaveProcess()
+        try restart { _ in .max }
+        try check(store.cleanShutdown != nil, "a clean stop was not recognised")
+        count("orderly stops")
+    }
+
+    func kill() throws {
+        note("kill")
+        // A failed sync loses written records too.
+        let keepsWritten = offlinePaths.isEmpty
+        disk.liftFaults()
+        disk.killProcesses(&generator)
+        try leaveProcess()
+        try restart { keepsWritten ? $0.writtenOffset : $0.syncedOffset }
+        count("kills")
+    }
+
+    /// - Parameter change: the power is lost again at this change of the next start.
+    /// - Returns: whether that start had so many changes.
+    @discardableResult
+    func crash(mode: CrashMode? = nil, startsLosingPowerAt change: Int? = nil) throws -> Bool {
+        disk.liftFaults()
+        note("crash (\(disk.crash(&generator, mode: change == nil ? mode : nil)))")
+        try leaveProcess()
+        var wasInterrupted = false
+        if let change {
+            disk.install(.losingPower(atChange: change))
+            _ = try? start()
+            wasInterrupted = disk.hasLostPower
+            disk.liftFaults()
+            note("crash at change \(change) of the start (\(disk.crash(&generator, mode: mode)))")
+            try leaveProcess()
+        }
+        try restart { $0.syncedOffset }
+        return wasInterrupted
+    }
+
+    private func abandonLogs() {
+        for lane in lanes {
+            for log in lane.manager.all { log.abandon() }
+            for move in lane.manager.moves.values { move.future.abandon() }
+        }
+    }
+
+    /// Releases a dead process's objects, with any I/O in flight, and checks that nothing retains them.
+    private func leaveProcess() throws {
+        countStatistics()
+        abandonLogs()
+        for model in models { model.detach() }
+        checkpointRounds = [:]
+        lanes = []
+        store = nil
+        wasRefused = false
+        let held = census.heldOfProcesses
+        try check(held.isEmpty, "of a process that has ended, something is still held: \(held)")
+        try countJournalContents()
+    }
+
+    // MARK: Starts
+
+    /// Opens the directories, which replays their journals, and recovers the logs.
+    private func start() throws -> [RecoveredPartition] {
+        let fileSystem = disk.mount()
+        census.note(fileSystem, "file system")
+        var configuration = LogStoreConfiguration(directoryPaths: Self.directoryPaths)
+        configuration.recycleByteCount = recycleByteCount
+        store = try LogStore(
+            configuration, fileSystem: fileSystem, timeSource: disk.clock,
+            logger: Logger(component: "test", minimumLevel: .info, sink: sink), newID: { newID() })
+        census.note(store, "store")
+        lanes = (0..<2).map { _ in makeLane(fileSystem) }
+        let known = models.map { ($0.settings, $0.topicID) }
+        let strayID = newID()
+        return store.recoverLogs(
+            choosing: { partition, found in
+                let (settings, topicID) = known[Int(partition.partition)]
+                return found ?? topicID == topicID
+                    ? .open(settings, topicID) : .setAside(reason: "other topic")
+            }, newID: { strayID }, run: { jobs in for job in jobs { job() } })
+    }
+
+    private func makeLane(_ fileSystem: SimulatedFileSystem) -> Lane {
+        let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
+        var used: any AppendQueue = queue
+        if let bug { used = BuggyAppendQueue(queue, bug) }
+        let lane = LogLane(queue: used, timeSource: disk.clock, journalOptions: options)
+        census.note(queue, "queue")
+        census.note(lane, "lane")
+        return Lane(manager: LogManager(store: store, lane: lane), queue: queue)
+    }
+
+    /// Starts a new process and compares what it finds with the models.
+    /// - Parameter promised: the offset below which a log must have its records.
+    private func restart(promised: (JournalModel) -> Int64) throws {
+        let recovered = try start()
+        try check(store.onlineDirectories.count == 2, "a directory was not opened")
+        for model in models {
+            let found = recovered.first { $0.opening.partition == model.partition }
+            let log = try found.map { try lanes[model.laneIndex].manager.adopt($0) }
+            try check(log == nil || !model.isDeleted, "the deleted log \(model.partition) has returned")
+            try compare(model, with: log, promised: promised(model))
+            if let log { attach(log, to: model) } else { try create(model) }
+        }
+        for text in ["damaged", "discarded"] {
+            let lines = sink.lines(containing: text)
+            try check(lines.isEmpty, "false damage: \(lines)")
+        }
+        try check(journalPaths.isEmpty, "a start has left \(journalPaths)")
+        sink.removeAll()
+    }
+
+    func attach(_ log: PartitionLog, to model: JournalModel) {
+        model.attach(log)
+        census.note(log, "log")
+        census.note(log.commit, "group commit")
+        if let journaled = log.commit.journaled { census.note(journaled.journal, "journal") }
+    }
+
+    // MARK: Coverage
+
+    private var journalPaths: [String] { disk.allPaths.filter { $0.contains("dmq-journal") } }
+
+    private func countStatistics() {
+        for (_, statistics) in lanes.flatMap(\.manager.lane.journalStatistics) {
+            count("entries", statistics.entryCount)
+            count("overflows", statistics.overflowCount)
+            count("journal checkpoints", statistics.checkpointCount)
+            if statistics.fileByteCount > options.growthByteCount { count("grown journals") }
+        }
+    }
+
+    /// Notes what the next replay will meet.
+    private func countJournalContents() throws {
+        for path in journalPaths {
+            guard let bytes = disk.writtenBytes(path), !bytes.isEmpty else { continue }
+            let contents = try JournalContents(IOBuffer(copying: bytes), byteCount: bytes.count, path: path)
+            let positions = contents.liveFrames.map(\.position)
+            if positions != positions.sorted() { count("replays around the end") }
+            for entry in try contents.liveFrames.flatMap({ try contents.entries(of: $0) }) {
+                count("replayed \(entry.kind)")
+                let log = LogLayout.path(LogLayout.parent(of: path), LogLayout.directoryName(entry.partition))
+                let name = LogLayout.fileName(.log, entry.segmentBaseOffset)
+                guard let segment = disk.writtenBytes(LogLayout.path(log, name)) else { continue }
+                let batches = entry.batches.bytes.withUnsafeBytes { Array($0) }
+                if !segment.dropFirst(Int(entry.position)).starts(with: batches) { count("restored entries") }
+            }
+        }
+    }
+}
