@@ -415,7 +415,7 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     /// Restarts appending after a truncation. The log now ends at offset `endOffset`, at the end of
-    /// `segment`. Also clears an earlier write failure, because the truncation has removed the failed appends.
+    /// `segment`. Also clears an earlier write failure, because the truncation has removed its appends.
     /// - Parameter isSynced: the whole log is durable.
     func reset(to segment: LogSegment, endOffset: Offset, isSynced: Bool = false) throws(IOError) {
         invariant(isIdle || endOffset == writtenEndOffset, "truncating a log with syncs in flight")

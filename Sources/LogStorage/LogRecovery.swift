@@ -37,7 +37,8 @@ struct LogRecovery {
         if try wasNeverUsed() {
             let metadata = try PartitionMetadata.read(ofLog: place.path, fileSystem)
             return try begin(
-                PendingLogCreation(topicID: metadata?.topicID, number: place.directory.childCount))
+                PendingLogCreation(
+                    topicID: metadata?.topicID, number: place.directory.childCount, wasFound: true))
         }
         let bases = try tidyFiles()
         if bases.isEmpty {

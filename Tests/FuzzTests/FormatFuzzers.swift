@@ -68,7 +68,7 @@ private let baseOffset = Offset(1_000)
 
 /// Runs `body` on the real file system with one file, in memory, of these bytes. The simulated one reserves
 /// more address space than a fuzzer may take.
-private func withFile(of bytes: [UInt8], _ body: (any FileSystem, String) throws -> Void) throws {
+func withFile(of bytes: [UInt8], _ body: (any FileSystem, String) throws -> Void) throws {
     let path = "/dev/shm/dmq-fuzz-\(UUID().uuidString)"
     let fileSystem = PosixFileSystem()
     let file = try fileSystem.open(path, .createOrOpen)

@@ -12,6 +12,12 @@ struct JournalCrashTests {
     /// The seeds that are repeated with a fault at each write.
     private static let workloads = Array(Seeds.range(debug: 1, release: 1, cost: 1000))
     private static let workloadSteps = 120
+    /// A debug build is too slow for a fault at every write. A prime number still reaches all crash modes.
+    #if DEBUG
+        private static let faultDistance = 11
+    #else
+        private static let faultDistance = 1
+    #endif
 
     private static let modes = CrashMode.Data.allCases.flatMap { data in
         CrashMode.Directories.allCases.map { CrashMode(data: data, directories: $0) }
@@ -49,9 +55,9 @@ struct JournalCrashTests {
         for _ in 0..<4 { try simulation.live() }
     }
 
-    /// Repeats a workload and its orderly stop with a fault at the first, second, ... operation that the fault
-    /// concerns, until none is left. `recover` runs after each fault.
-    /// - Returns: the number of faults.
+    /// Repeats a workload and its orderly stop with a fault at the first, second, ... operation that the
+    /// fault concerns, until none is left. `recover` runs after each fault.
+    /// - Returns: the number of the last operation that has failed.
     private static func sweep(
         _ seed: UInt64, _ fault: (Int) -> DiskFault,
         recover: (JournalSimulation, _ number: Int, _ failed: OperationTrace.Entry) throws -> Void
@@ -59,7 +65,7 @@ struct JournalCrashTests {
         var number = 0
         var hasStruck = true
         while hasStruck {
-            number += 1
+            number += faultDistance
             let trace = OperationTrace()
             try simulate(seed, trace: trace) { simulation in
                 let planned = fault(number)
@@ -73,7 +79,7 @@ struct JournalCrashTests {
                 if let failed { try recover(simulation, number, failed) }
             }
         }
-        return number - 1
+        return number - faultDistance
     }
 
     @Test("random operations and crashes lose no acknowledged record and bring no removed one back")
@@ -119,7 +125,7 @@ struct JournalCrashTests {
         var change = 0
         var wasInterrupted = true
         while wasInterrupted {
-            change += 1
+            change += Self.faultDistance
             try Self.simulate(seed + 2000) { simulation in
                 try simulation.operate(Self.workloadSteps)
                 let mode = Self.modes[change % Self.modes.count]
@@ -148,7 +154,7 @@ struct JournalCrashTests {
             if number % 2 == 0, !simulation.disk.hasLostNames { try simulation.kill() }
             try simulation.crash()
         }
-        #expect(journalErrors > 10)
+        #expect(journalErrors > 10 / Self.faultDistance)
     }
 
     @Test(

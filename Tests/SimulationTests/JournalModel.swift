@@ -33,6 +33,9 @@ final class JournalModel: PartitionLogObserver {
     /// An unfinished truncation or deletion may have removed the records from this offset on.
     var cutOffset = Int64.max
     var isDeleted = false
+    /// What an unfinished truncation has removed from a log that a start has then taken for a new one. Such a
+    /// log is not synced before its first write, so these records may return until then.
+    private var formerRecords: [Int64: Record] = [:]
 
     init(_ partition: TopicPartition, laneIndex: Int, settings: LogConfiguration, topicID: TopicID) {
         self.partition = partition
@@ -44,6 +47,7 @@ final class JournalModel: PartitionLogObserver {
     func logAdvanced(_ log: PartitionLog) {
         syncedOffset = max(syncedOffset, log.syncedEndOffset.rawValue)
         writtenOffset = max(writtenOffset, log.writtenEndOffset.rawValue)
+        if writtenOffset > 0 { formerRecords = [:] }
     }
 
     func logLostAppends(_ log: PartitionLog, from offset: Offset, because error: LogError) {
@@ -88,6 +92,14 @@ final class JournalModel: PartitionLogObserver {
     /// - Returns: the first difference.
     func compare(with log: PartitionLog?, promised: Int64) throws -> String? {
         let found = try log.map(Self.numbers) ?? [:]
+        for (offset, record) in formerRecords where found[offset] == record.number {
+            records[offset] = record
+        }
+        if log?.pendingCreation == nil {
+            formerRecords = [:]
+        } else if cutOffset == 0 {
+            formerRecords.merge(records) { former, _ in former }
+        }
         if let offset = found.keys.filter({ records[$0]?.number != found[$0] }).min() {
             return "a removed record has returned to offset \(offset) of \(partition)"
         }

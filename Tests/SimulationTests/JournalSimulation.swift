@@ -27,6 +27,7 @@ final class JournalSimulation {
     var nextNumber: UInt32 = 0
     /// An operation has thrown, because of a fault of the disk.
     var wasRefused = false
+    private(set) var wasKilled = false
 
     private let sink = RecordingLogSink()
     private let options: JournalOptions
@@ -63,8 +64,8 @@ final class JournalSimulation {
         options.demandCount = generator.chance(1, in: 6) ? 1 : 0
         options.bulkByteCount = 1024 << Int(generator.next() % 4)
         options.frameByteCount = 8 << 10
-        options.growthByteCount = 16 << 10
-        options.maximumByteCount = 16 << (10 + Int(generator.next() % 3))
+        options.growthByteCount = 20 << 10
+        options.maximumByteCount = options.growthByteCount * Int(1 + generator.next() % 3)
         options.writeBackByteCount = 1024 << Int(generator.next() % 4)
         return options
     }
@@ -108,7 +109,9 @@ final class JournalSimulation {
 
     var offlinePaths: [String] { store.directories.map(\.directory).filter { $0.failure != nil }.map(\.path) }
 
-    var isTroubled: Bool { wasRefused || disk.hasLostPower || store.lacksRoom || !offlinePaths.isEmpty }
+    var isTroubled: Bool {
+        wasRefused || wasKilled || disk.hasLostPower || store.lacksRoom || !offlinePaths.isEmpty
+    }
 
     /// Runs operations until one meets a fault. Appends and completions then go on for a while, because a
     /// wrong acknowledgement would come after the fault.
@@ -158,7 +161,11 @@ final class JournalSimulation {
         case 1:
             try operate(20 + draw(100))
             try kill()
-        case 2, 3, 4:
+        case 2:
+            planKill(atChange: 1 + draw(300))
+            try operate(20 + draw(100))
+            try kill()
+        case 3, 4:
             try operate(20 + draw(100))
             try crash(startsLosingPowerAt: generator.chance(1, in: 3) ? 1 + draw(30) : nil)
         default:
@@ -186,10 +193,22 @@ final class JournalSimulation {
         count("orderly stops")
     }
 
+    /// Kills the process in the middle of an operation. All that it does afterwards fails.
+    func planKill(atChange change: Int) {
+        // A plan that never strikes restarts the count of changes, and allows refusals.
+        disk.install(.failing(change: .max))
+        disk.beforeOperation = { [unowned self] _, _ in
+            guard !wasKilled, disk.changeCount >= change else { return }
+            wasKilled = true
+            disk.killProcesses(&generator)
+        }
+    }
+
     func kill() throws {
         note("kill")
+        disk.beforeOperation = nil
         // A failed sync loses written records too.
-        let keepsWritten = offlinePaths.isEmpty
+        let keepsWritten = wasKilled || offlinePaths.isEmpty
         disk.liftFaults()
         disk.killProcesses(&generator)
         try leaveProcess()
@@ -233,6 +252,7 @@ final class JournalSimulation {
         lanes = []
         store = nil
         wasRefused = false
+        wasKilled = false
         let held = census.heldOfProcesses
         try check(held.isEmpty, "of a process that has ended, something is still held: \(held)")
         try countJournalContents()

@@ -30,7 +30,7 @@ extension PartitionLog {
     /// The newest frame with an entry of the log; 0 if there is none.
     var journalSequence: UInt64 { commit.journaled?.lastSequence ?? 0 }
 
-    /// Asks the journal to retire the frames up to `sequence`, so that a recovery point may pass their entries.
+    /// Asks the journal to retire the frames up to `sequence`, so that a recovery point may pass them.
     /// - Returns: whether they are retired.
     func retireJournalEntries(through sequence: UInt64) -> Bool {
         commit.journaled?.journal.retire(through: sequence) ?? true
@@ -47,8 +47,8 @@ extension PartitionLog {
 }
 
 extension LogManager {
-    /// Blocks until no replay can write entries of an earlier log of `partition` into a new one in `directory`.
-    /// That takes one write, and only if the earlier log has gone a moment ago.
+    /// Blocks until no replay can write entries of an earlier log of `partition` into a new one in
+    /// `directory`. That takes one write, and only if the earlier log has gone a moment ago.
     func awaitRevocation(of partition: TopicPartition, in directory: LogDirectory) throws(LogError) {
         for journal in lane.journals where journal.directory === directory {
             do {

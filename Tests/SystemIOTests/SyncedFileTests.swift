@@ -1,0 +1,84 @@
+import Base
+import Foundation
+import Testing
+
+@testable import SystemIO
+
+@Suite("Files that sync their writes, and syncs of directories")
+struct SyncedFileTests {
+    private let files = PosixFileSystem()
+    private let recorder = Recorder()
+
+    /// A disk, and tmpfs, which has O_DIRECT only in newer kernels.
+    private static let parents = [NSTemporaryDirectory(), "/dev/shm/"]
+
+    private func withDirectory(in parent: String, _ body: (String) throws -> Void) throws {
+        let path = parent + "dmq-synced-" + UUID().uuidString
+        try files.createDirectory(path)
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try body(path)
+    }
+
+    private func finish(_ queue: any AppendQueue) -> Int {
+        var count = 0
+        while queue.pendingCount > 0 { count += queue.poll(waitNanoseconds: nil) }
+        return count
+    }
+
+    @Test(
+        "A write that extends or overwrites the file ends with both events", arguments: QueueKind.allCases,
+        parents)
+    func writes(_ kind: QueueKind, parent: String) throws {
+        try withDirectory(in: parent) { path in
+            let queue = try kind.make()
+            let file = try files.open(path + "/file", .createSynced)
+            let content = (0..<IOBuffer.alignedByteCount).map { UInt8($0 % 251) }
+            let buffer = IOBuffer(copying: content)
+            for (token, range) in [0..<content.count, 4096..<8192].enumerated() {
+                queue.write(
+                    [BufferSlice(buffer, range)], to: file, at: 0, thenSync: true,
+                    CompletionToken(rawValue: UInt64(token)), recorder)
+                #expect(finish(queue) == 2)
+                #expect(recorder.events(of: UInt64(token)) == [.written, .synced])
+            }
+            #expect(recorder.entries.allSatisfy { $0.failure == nil })
+            let found = [UInt8](try Data(contentsOf: URL(fileURLWithPath: path + "/file")))
+            #expect(found == Array(content[4096..<8192]) + Array(content[4096...]))
+            #expect(throws: IOError.self) { try files.open(path + "/file", .createSynced) }
+        }
+    }
+
+    @Test("The kernel syncs each write, also after O_DIRECT is set", arguments: parents)
+    func flags(parent: String) throws {
+        try withDirectory(in: parent) { path in
+            let file = try #require(try files.open(path + "/file", .createSynced) as? PosixFile)
+            let flags = withExtendedLifetime(file) { fcntl(file.descriptor, F_GETFL) }
+            #expect(flags > 0 && flags & O_DSYNC != 0)
+        }
+    }
+
+    @Test("A failed write ends with one event", arguments: QueueKind.allCases)
+    func failedWrite(_ kind: QueueKind) throws {
+        try withDirectory(in: Self.parents[0]) { path in
+            let queue = try kind.make()
+            let slice = BufferSlice(IOBuffer(byteCount: IOBuffer.alignedByteCount))
+            // No file can reach beyond the largest position.
+            queue.write(
+                [slice], to: try files.open(path + "/file", .createSynced), at: .max - 4095, thenSync: true,
+                CompletionToken(rawValue: 1), recorder)
+            #expect(finish(queue) == 1)
+            #expect(recorder.entries.map(\.failure?.operation) == [.write])
+        }
+    }
+
+    @Test("The queue keeps a directory open until it is synced", arguments: QueueKind.allCases, parents)
+    func directory(_ kind: QueueKind, parent: String) throws {
+        try withDirectory(in: parent) { path in
+            let queue = try kind.make()
+            _ = try files.open(path + "/file", .createNew)
+            queue.sync(directory: try files.openDirectory(path), CompletionToken(rawValue: 1), recorder)
+            #expect(finish(queue) == 1)
+            #expect(recorder.entries == [Recorder.Entry(event: .synced, token: 1, failure: nil)])
+        }
+    }
+}
