@@ -40,17 +40,7 @@ struct JournalComparison {
 
     /// The live entries that no revocation has voided, by the paths of their segments.
     private func replayedEntries(_ contents: JournalContents) -> [String: [JournalEntry]] {
-        var logs: [TopicPartition: [JournalEntry]] = [:]
-        for frame in contents.liveFrames {
-            for entry in (try? contents.entries(of: frame)) ?? [] {
-                if entry.kind == .revocation {
-                    logs[entry.partition] = nil
-                } else {
-                    logs[entry.partition, default: []].append(entry)
-                }
-            }
-        }
-        return Dictionary(grouping: logs.values.joined()) { $0.segmentPath(besideJournal: path) }
+        Dictionary(grouping: contents.replayedEntries().joined()) { $0.segmentPath(besideJournal: path) }
     }
 
     private func missingBatches(

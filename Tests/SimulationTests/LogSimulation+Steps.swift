@@ -272,6 +272,6 @@ extension LogSimulation {
         possibleBeginning = nil
         listener.lostFrom = nil
         producers.removeAll()
-        adoptLog(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
     }
 }

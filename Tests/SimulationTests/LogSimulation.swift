@@ -25,6 +25,9 @@ final class LogSimulation {
     let settings: LogConfiguration
     let appendMethod: AppendMethod
     let recycleByteCount: Int64
+    /// Set for half of the seeds. Only a log with a topic ID uses the journal.
+    let topicID: TopicID?
+    private let journalOptions: JournalOptions
     var model = LogModel()
     private(set) var store: LogStore!
     private(set) var manager: LogManager!
@@ -43,7 +46,7 @@ final class LogSimulation {
     var group: CleanedGroup?
     /// A checkpoint that is under way, and its next step.
     var checkpointRound: (round: CheckpointRound, step: Int)?
-    /// Whether that checkpoint waits for leader epoch files.
+    /// Whether that checkpoint waits for the journal, or for leader epoch files.
     var isApplyingRound = false
     /// Whether the swap of a compacted segment is under way, and the error that has ended the last one.
     var swap: (isRunning: Bool, failure: LogError?) = (false, nil)
@@ -103,8 +106,13 @@ final class LogSimulation {
         self.settings = settings
         self.generator = generator
         holdGenerator = SeededGenerator(seed: seed &+ 1)
+        topicID = seed % 2 == 0 ? TopicID(UniqueID(high: 7, low: 7)) : nil
+        var journalGenerator = SeededGenerator(seed: seed &+ 2)
+        var journalOptions = JournalSimulation.smallOptions(&journalGenerator)
+        journalOptions.demandCount = 0
+        self.journalOptions = journalOptions
         try start()
-        adoptLog(try manager.create(Self.partition, settings: settings))
+        adoptLog(try manager.create(Self.partition, topicID: topicID, settings: settings))
     }
 
     deinit { if let manager { manager.all.forEach { $0.abandon() } } }
@@ -152,8 +160,9 @@ final class LogSimulation {
             return UniqueID(high: nextID, low: nextID)
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
-        manager = LogManager(
-            store: store, lane: LogLane(queue: queue, timeSource: clock, appendMethod: appendMethod))
+        let lane = LogLane(
+            queue: queue, timeSource: clock, appendMethod: appendMethod, journalOptions: journalOptions)
+        manager = LogManager(store: store, lane: lane)
         if seed % 3 != 0 {
             let threads = SimulatedFileThreads()
             manager.fileWorker.submit = { threads.add($1, then: $2) }
@@ -331,9 +340,7 @@ final class LogSimulation {
         note("start without end")
         disk.install(.losingPower(atChange: change))
         if (try? start()) != nil {
-            let settings = settings
-            let recovered = store.recoverLogs(settings: { _ in settings }, run: { $0.forEach { $0() } })
-            if let first = recovered.first { _ = try? manager.adopt(first) }
+            if let first = recoverLogs().first { _ = try? manager.adopt(first) }
         }
         disk.liftFaults()
         let hasLostPower = disk.hasLostPower
@@ -354,11 +361,17 @@ final class LogSimulation {
         return hasLostPower
     }
 
+    private func recoverLogs() -> [RecoveredPartition] {
+        let choice = FoundLogChoice.open(settings, topicID)
+        return store.recoverLogs(
+            choosing: { _, _ in choice }, newID: { UniqueID(high: 1, low: 1) },
+            run: { jobs in for job in jobs { job() } })
+    }
+
     /// Starts a new process and compares what it finds with the model.
     func restart(atLeast promised: Int64) throws {
         try start()
-        let settings = settings
-        let recovered = store.recoverLogs(settings: { _ in settings }, run: { jobs in jobs.forEach { $0() } })
+        let recovered = recoverLogs()
         listener.lostFrom = nil
         guard let first = recovered.first else {
             try check(existence != .there, "no log was recovered")

@@ -70,6 +70,29 @@ public struct JournalContents: Sendable {
         return frames.drop { $0.sequence < first }
     }
 
+    /// The live entries of each log that no revocation has voided, oldest first.
+    /// - Parameter onDamage: is told of each frame that is skipped because its bytes are no entries.
+    public func replayedEntries(onDamage: (LogError) -> Void = { _ in }) -> [[JournalEntry]] {
+        // Not the dictionary's order, so that a simulation replays exactly.
+        var indexes: [TopicPartition: Int] = [:]
+        var logs: [[JournalEntry]] = []
+        for frame in liveFrames {
+            do {
+                for entry in try entries(of: frame) {
+                    let index = indexes[entry.partition] ?? logs.count
+                    if index == logs.count {
+                        indexes[entry.partition] = index
+                        logs.append([])
+                    }
+                    if entry.kind == .revocation { logs[index] = [] } else { logs[index].append(entry) }
+                }
+            } catch {
+                onDamage(error)
+            }
+        }
+        return logs.filter { !$0.isEmpty }
+    }
+
     /// The entries of a frame, in their order.
     /// - Throws: `corrupt` if the frame's bytes are no entries.
     public func entries(of frame: Frame) throws(LogError) -> [JournalEntry] {

@@ -4,7 +4,7 @@ internal import SystemIO
 
 /// Copies the live entries of a log directory's journals back into their segments, before any log is opened.
 ///
-/// It syncs the segments and then removes each journal, so a crash in between only repeats the work. It never
+/// It syncs the segments and then removes the journals, so a crash in between only repeats the work. It never
 /// creates a file: a segment's name is durable before its first record is acknowledged, so a missing segment
 /// was deleted.
 struct JournalReplay: Sendable {
@@ -13,7 +13,7 @@ struct JournalReplay: Sendable {
     /// For each log with entries, the offset below which its records may have been acknowledged as durable.
     typealias DurableEnds = [TopicPartition: Offset]
 
-    /// Segments that are written and synced side by side.
+    /// Journals that are read, and segments that are written and synced, side by side.
     private static let jobCount = JournalCheckpoint.largestSyncLimit
 
     private var fileSystem: any FileSystem { directory.fileSystem }
@@ -24,50 +24,47 @@ struct JournalReplay: Sendable {
     ///     nevertheless, Kafka or an earlier release has used the directory since.
     ///   - run: runs jobs, side by side if it can, and returns when all have ended.
     func run(wasShutDownCleanly: Bool, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
+        let paths = try fileSystem.contents(ofDirectory: directory.path)
+            .filter { $0.kind == .regular && LogLayout.isJournal($0.name) }
+            .map { LogLayout.path(directory.path, $0.name) }.sorted()
+        if paths.isEmpty { return [:] }
         var ends = DurableEnds()
-        let names = try fileSystem.contents(ofDirectory: directory.path)
-            .filter { $0.kind == .regular && LogLayout.isJournal($0.name) }.map(\.name)
-        for name in names.sorted() {
-            let path = LogLayout.path(directory.path, name)
-            if wasShutDownCleanly {
-                logger.log(
-                    .warn, "journal discarded: another broker has used the directory since it was written",
-                    [LogField("path", path)])
-            } else {
-                ends.merge(try replay(path, run), uniquingKeysWith: max)
-            }
-            try fileSystem.remove(path)
+        if wasShutDownCleanly {
+            logger.log(
+                .warn, "journals discarded: another broker has used the directory since they were written",
+                [LogField("path", directory.path)])
+        } else {
+            let logs = Array(try map(paths, run) { try read($0) }.joined())
+            for end in try map(logs, run, { try restore($0) }) { ends.merge(end, uniquingKeysWith: max) }
+            logger.log(
+                .info, "journals replayed",
+                [LogField("path", directory.path), LogField("partitions", logs.count)])
         }
-        if !names.isEmpty { try fileSystem.syncDirectory(directory.path) }
+        for path in paths { try fileSystem.remove(path) }
+        try fileSystem.syncDirectory(directory.path)
         return ends
     }
 
-    private func replay(_ path: String, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
+    /// Transforms the items side by side. The results are in any order.
+    private func map<Item: Sendable, Value: Sendable>(
+        _ items: [Item], _ run: ([@Sendable () -> Void]) -> Void,
+        _ transform: @escaping @Sendable (Item) throws -> Value
+    ) throws -> [Value] {
+        let work = SharedWork<Item, Result<Value, any Error>>(items)
+        let job = { @Sendable in
+            while let item = work.claimNext() { work.finish(Result { try transform(item) }) }
+        }
+        run(Array(repeating: job, count: min(items.count, Self.jobCount)))
+        return try work.results.map { try $0.get() }
+    }
+
+    /// The entries of each log in one journal. No other journal has entries of these logs.
+    private func read(_ path: String) throws -> [[JournalEntry]] {
         let contents = try JournalContents(reading: try fileSystem.open(path, .read))
         var damage = contents.damage
-        var logs: [TopicPartition: [JournalEntry]] = [:]
-        for frame in contents.liveFrames {
-            do {
-                for entry in try contents.entries(of: frame) {
-                    if entry.kind == .revocation {
-                        logs[entry.partition] = nil
-                    } else {
-                        logs[entry.partition, default: []].append(entry)
-                    }
-                }
-            } catch {
-                damage = "\(error)"
-            }
-        }
+        let logs = contents.replayedEntries { damage = "\($0)" }
         if let damage { try reportDamage(path, damage) }
-        let ends = try restore(Array(logs.values), run)
-        logger.log(
-            .info, "journal replayed",
-            [
-                LogField("path", path), LogField("frames", contents.liveFrames.count),
-                LogField("partitions", logs.count),
-            ])
-        return ends
+        return logs
     }
 
     /// It is unknown which logs the missing frames belonged to. Without its stored epoch, the broker counts
@@ -80,29 +77,19 @@ struct JournalReplay: Sendable {
         try fileSystem.syncDirectory(directory.path)
     }
 
-    private func restore(
-        _ logs: [[JournalEntry]], _ run: ([@Sendable () -> Void]) -> Void
-    ) throws -> DurableEnds {
-        let work = SharedWork<[JournalEntry], Result<DurableEnds, any Error>>(logs)
-        let job = { @Sendable in
-            while let entries = work.claimNext() { work.finish(Result { try restore(entries) }) }
-        }
-        run(Array(repeating: job, count: min(logs.count, Self.jobCount)))
-        var ends = DurableEnds()
-        for result in work.results { ends.merge(try result.get(), uniquingKeysWith: max) }
-        return ends
-    }
-
     // MARK: One log
 
     /// Writes the entries of one log to its segments, durably.
     private func restore(_ all: [JournalEntry]) throws -> DurableEnds {
         guard let last = all.last else { return [:] }
         let path = LogLayout.path(directory.path, LogLayout.directoryName(last.partition))
-        guard try belongs(path, to: last.topicID) else { return [:] }
+        guard try fileSystem.attributes(of: path) != nil, try belongs(path, to: last.topicID) else {
+            return [:]
+        }
         let entries = all.filter { $0.topicID == last.topicID }
         var runs: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
-        for (baseOffset, inSegment) in Dictionary(grouping: entries, by: \.segmentBaseOffset) {
+        let segments = Dictionary(grouping: entries, by: \.segmentBaseOffset)
+        for (baseOffset, inSegment) in segments.sorted(by: { $0.key < $1.key }) {
             guard let file = try open(LogLayout.path(path, LogLayout.fileName(.log, baseOffset))) else {
                 continue
             }

@@ -61,8 +61,8 @@ extension PartitionLog {
 }
 
 extension LogManager {
-    /// Blocks until no replay can write entries of an earlier log of `partition` into a new one in `directory`.
-    /// That takes one write, and only if the earlier log has gone a moment ago.
+    /// Blocks until no replay can write entries of an earlier log of `partition` into a new one in
+    /// `directory`. That takes one write, and only if the earlier log has gone a moment ago.
     func awaitRevocation(of partition: TopicPartition, in directory: LogDirectory) throws(LogError) {
         for journal in lane.journals where journal.directory === directory {
             do {
