@@ -143,7 +143,8 @@ struct FollowerReadTests {
         let follower = try follow(fixture)
         let replica = try fixture.manager.replica(of: follower.partition, leaderEpoch: LeaderEpoch(0))
         #expect(replica === follower)
-        let read = try replica.read(from: .zero, maximumByteCount: 1 << 20, limit: .highWatermark)
+        let read = try replica.read(
+            from: .zero, maximumByteCount: 1 << 20, limit: .highWatermark, access: .blocking)
         #expect(read.slice?.nextOffset == Offset(3))
         let waiter = RecordingWaiter()
         replica.wait(waiter, part: 7, limit: .highWatermark)
