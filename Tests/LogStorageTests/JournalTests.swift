@@ -126,10 +126,13 @@ struct JournalTests {
         defer { manager.close() }
         let log = try manager.create(
             LogFixture.partition, topicID: JournalFixture.topicID, settings: LogConfiguration())
-        let batch = TestBatches.batch(value: [UInt8](repeating: 7, count: 1024), timestamp: lane.now.rawValue)
+        let batches = (0..<40).map { _ in
+            TestBatches.batch(value: [UInt8](repeating: 7, count: 1024), timestamp: lane.now.rawValue)
+        }
         func turns(_ count: Int) throws {
             var left = count
             while left > 0 {
+                let batch = batches[Int(log.logEndOffset.rawValue)]
                 _ = try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(1), durably: true)
                 lane.flush()
                 while lane.queue.pendingCount > 0 { lane.poll(waitNanoseconds: nil) }
