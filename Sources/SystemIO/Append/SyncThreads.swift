@@ -3,8 +3,8 @@ internal import Base
 /// A small pool of threads that call fdatasync for one `EpollAppendQueue`.
 ///
 /// They are started with the first sync, so that a lane that never syncs has none, and end with `stop`. Each
-/// device has its own queue and its own share of the threads, so a slow disk delays no sync of another. Writes
-/// that sync themselves have a further share on each device, so they never wait behind syncs.
+/// device has its own queue and its own share of the threads, so a slow disk delays no sync of another.
+/// Writes that sync themselves have a further share on each device, so they never wait behind syncs.
 final class SyncThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held, but for `threads`,
     // which only the owner of the queue touches.
