@@ -34,6 +34,7 @@ private final class FollowerFixture {
         assignment.leader = leader
         if !isInSync { assignment.inSyncReplicas = [2, 3] }
         fixture.manager.apply(assignment, nodeID: 1)
+        try fixture.syncCreation(of: partition)
         return try #require(fixture.manager.follower(of: partition))
     }
 
@@ -125,10 +126,7 @@ struct ReplicaFetcherTests {
     @Test("a replica that is not in sync fetches on while its records are being synced")
     func catchesUpWithoutWaiting() throws {
         let follower = try FollowerFixture()
-        var assignment = follower.fixture.assignment(replicas: [1, 2, 3])
-        assignment.leader = 2
-        assignment.inSyncReplicas = [2, 3]
-        follower.fixture.manager.apply(assignment, nodeID: 1)
+        _ = try follower.follow(isInSync: false)
         follower.answer(try follower.poll(), follower.records(3, at: 0))
         let request = try #require(follower.requests().first)
         #expect(request.partitions.map(\.fetchOffset) == [Offset(3)])

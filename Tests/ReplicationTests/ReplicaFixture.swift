@@ -60,7 +60,13 @@ final class ReplicaFixture {
     /// A partition that is led from now on.
     func lead(_ assignment: PartitionAssignment) throws -> LeaderReplica {
         manager.apply(assignment, nodeID: 1)
+        try syncCreation(of: assignment.partition)
         return try manager.leader(of: assignment.partition)
+    }
+
+    /// Makes a new log durable, so that its first append is written with the next flush like any other.
+    func syncCreation(of partition: TopicPartition) throws {
+        if let log = manager.logs[partition], log.logEndOffset == .zero { try log.syncNow() }
     }
 
     /// Lets everything that is in flight come to its end.
