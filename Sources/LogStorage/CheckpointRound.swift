@@ -9,7 +9,8 @@ internal import SystemIO
 ///   producer snapshot.
 /// - `syncLogs`, on any thread, syncs those indexes and snapshots.
 /// - `LogManager.applyRound`, on the lane, waits for the journal to retire the logs' entries, has new leader
-///   epochs written as file work, and then records the recovery points in memory. It skips logs that were truncated or closed meanwhile.
+///   epochs written as file work, and then records the recovery points in memory. It skips logs that were
+///   truncated or closed meanwhile.
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///

@@ -45,8 +45,8 @@ final class LogDeletions {
     func add(_ log: PartitionLog, id: (UInt64, UInt64)) {
         // This cancels compaction, which would otherwise report the vanished files as a disk failure.
         log.abandon()
-        // At once, because the entries of a closed log would hold up the journal's checkpoints. A crash before
-        // the rename may then leave the log without its last records; the metadata no longer have it.
+        // At once, because the entries of a closed log would hold up the journal's checkpoints. A crash
+        // before the rename may then leave the log without its last records; the metadata no longer have it.
         log.discardJournalEntries()
         let name = LogLayout.directoryName(log.partition, .delete, id: id)
         let target = LogLayout.path(log.directory.path, name)

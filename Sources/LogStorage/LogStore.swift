@@ -103,7 +103,8 @@ public final class OpenedDirectory: Sendable {
     /// Records that a log was not opened or closed cleanly, so that the next startup recovers all logs here.
     func noteUnclean() { isUnclean.withLock { $0 = true } }
 
-    /// How far the journal has shown a log to be durable. Given out once: a later log of that name is another.
+    /// How far the journal has shown a log to be durable. Given out once: a later log of that name is
+    /// another.
     func takeJournaledEndOffset(of partition: TopicPartition) -> Offset? {
         journaledEnds.withLock { $0.removeValue(forKey: partition) }
     }
@@ -132,8 +133,8 @@ public final class LogStore: Sendable {
     }
 
     /// Creates missing log directories, locks them, checks their node and cluster IDs, reads their
-    /// checkpoints, and replays their journals. A directory with a disk error is logged and skipped, as long as
-    /// another one works.
+    /// checkpoints, and replays their journals. A directory with a disk error is logged and skipped, as long
+    /// as another one works.
     ///
     /// - Parameters:
     ///   - run: runs the jobs of a replay, side by side if it can, and returns when all have ended.

@@ -16,8 +16,9 @@ extension PartitionLog {
     /// damage.
     ///
     /// - Parameter inBackground: leaves the syncs to file work, for which the next change of the log waits.
-    ///   The call itself still waits if the log has file work, syncs in flight or entries in the journal, or if whole segments or
-    ///   records below a checkpointed offset are removed. Otherwise the truncation is durable on return.
+    ///   The call itself still waits if the log has file work, syncs in flight or entries in the journal, or
+    ///   if whole segments or records below a checkpointed offset are removed. Otherwise the truncation is
+    ///   durable on return.
     /// - Returns: the new log end offset.
     @discardableResult
     public func truncate(to offset: Offset, inBackground: Bool = false) throws(LogError) -> Offset {

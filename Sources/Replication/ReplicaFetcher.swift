@@ -357,8 +357,9 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Leaves a replica out of the requests until its log's journal entries and file work are done with. Then runs `step`, unless the
-    /// replica has left or its log has moved, and waits for the file work of that too.
+    /// Leaves a replica out of the requests until its log has left the journal and its file work has ended.
+    /// Then runs `step`, unless the replica has left or its log has moved, and waits for the file work of
+    /// that too.
     private func pauseForFileWork(
         _ replica: FollowerReplica, _ now: Duration, then step: @escaping () -> Void = {}
     ) {
