@@ -122,7 +122,7 @@ extension PartitionLog {
                 segment: segments.active, offsets: nil,
                 times: nil, transactions: nil, snapshot: nil)
         }
-        let point = commit.recoveryPoint
+        let point = nextRecoveryPoint
         let isAtEnd = point == logEndOffset && producers.count > 0 && snapshotOffset != point
         let snapshot =
             isAtEnd

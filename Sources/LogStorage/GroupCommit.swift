@@ -105,8 +105,6 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     var syncedEndOffset: Offset { progress.syncedEndOffset }
-    /// See `SyncProgress.recoveryPoint`.
-    var recoveryPoint: Offset { progress.recoveryPoint }
     /// Whether the files of a roll, or of the new log, are still being synced.
     var hasUnsyncedFiles: Bool { progress.hasUnsyncedFiles }
 

@@ -193,12 +193,13 @@ public final class LogManager: RecoveryPointKeeper {
     /// - Returns: the number of deleted segments, as `deleteOldSegments` does.
     @discardableResult
     public func maintain(removing: (LogDirectory, @escaping @Sendable () -> Void) -> Void = { $1() }) -> Int {
+        // First, because a log keeps its files open while the jobs of retention run.
+        for log in logs.values where log.directory.failure == nil { log.releaseUnusedFiles() }
         let deleted = deleteOldSegments()
         var removals: [FileRemoval] = []
         for log in logs.values where log.directory.failure == nil {
             removals += log.takeDeletedFiles()
             log.removeExpiredProducers()
-            log.releaseUnusedFiles()
         }
         retryDeletions()
         let deletions = deletions.takeDue(at: lane.monotonicMilliseconds)

@@ -38,7 +38,7 @@ struct LogRecovery {
             let metadata = try PartitionMetadata.read(ofLog: place.path, fileSystem)
             return try begin(
                 PendingLogCreation(
-                    topicID: metadata?.topicID, number: place.directory.childCount, wasFound: true))
+                    topicID: metadata?.topicID, number: place.directory.childCount))
         }
         let bases = try tidyFiles()
         if bases.isEmpty {
@@ -262,7 +262,7 @@ struct LogRecovery {
     ) throws -> Bool {
         if start == nil { try resetIndexes(of: segment, recoveryPoint) }
         let file = try segment.reopenForWriting()
-        if !opening.wasShutDownCleanly { segment.discardCache(of: file, from: start?.position ?? 0) }
+        if !opening.wasShutDownCleanly { place.directory.discardCache(of: file, from: start?.position ?? 0) }
         let fileByteCount = try file.byteCount()
         scannedFrom = min(scannedFrom ?? .zero + Int64.max, start?.offset ?? segment.baseOffset)
         let buffer = IOBuffer(

@@ -60,21 +60,11 @@ extension LogSegment {
         return try file()
     }
 
-    /// Drops the cached pages of `file` from `position` on, so that recovery reads what is really on disk.
-    /// After a failed sync, the kernel keeps pages that it will never write, even across a restart of the
-    /// broker. Recovery would mistake them for durable data.
-    func discardCache(of file: any File, from position: Int64 = 0) {
-        guard let error = file.discardCache(from: position) else { return }
-        // The error reports writes that the previous process lost, so it is only logged. If the disk is still
-        // broken, the syncs of this recovery will fail and take the directory offline.
-        place.directory.logger.log(
-            .warn, "unsynced writes of the previous process were lost", [LogField("reason", error)])
-    }
-
     private func discardIndexCaches() throws(IOError) {
         for kind in LogFileKind.allCases where kind.isIndex {
             do throws(IOError) {
-                discardCache(of: try place.fileSystem.open(place.filePath(kind, baseOffset), .read))
+                place.directory.discardCache(
+                    of: try place.fileSystem.open(place.filePath(kind, baseOffset), .read))
             } catch {
                 // Only a segment with aborted transactions has a transaction index.
                 guard error.errno == .noSuchFile else { throw error }
@@ -221,5 +211,18 @@ extension LogSegment {
     func sealDamaged() throws(IOError) {
         try sealIndexes()
         isSealed = true
+    }
+}
+
+extension LogDirectory {
+    /// Drops the cached pages of `file` from `position` on, so that recovery reads what is really on disk.
+    /// After a failed sync, the kernel keeps pages that it will never write, even across a restart of the
+    /// broker. Recovery would mistake them for durable data.
+    func discardCache(of file: any File, from position: Int64 = 0) {
+        guard let error = file.discardCache(from: position) else { return }
+        // The error reports writes that the previous process lost, so it is only logged. If the disk is still
+        // broken, the syncs of this recovery will fail and take the directory offline.
+        logger.log(
+            .warn, "unsynced writes of the previous process were lost", [LogField("reason", error)])
     }
 }

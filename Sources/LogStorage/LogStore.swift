@@ -301,6 +301,8 @@ private struct DirectoryOpener {
                 lastBrokerEpoch: try BrokerEpochFile.read(
                     LogLayout.path(path, LogLayout.brokerEpochFile), fileSystem),
                 journaledEnds: journaledEnds, lock: lock)
+        } catch let error as IOError where error.meansNoRoom {
+            throw .disk("\(error); free some space, but keep any dmq-journal files, which hold records")
         } catch {
             throw .disk("\(error)")
         }

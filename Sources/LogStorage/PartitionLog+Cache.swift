@@ -13,6 +13,8 @@ extension PartitionLog {
         let missing = Array(
             segments.all[index...].lazy.filter { !$0.hasTransactionsInMemory(access) }
                 .prefix(Self.transactionLoadLimit))
+        // Another thread may have loaded it since the first look.
+        if missing.isEmpty { return }
         let steps = missing.map {
             DiskRead.Step.open(path: place.filePath(.transactionIndex, $0.baseOffset), byteCount: .max)
         }

@@ -74,7 +74,7 @@ extension PartitionLog {
             }
             known.append(facts)
         }
-        let recoveryPoint = afterCheckpoint ? commit.recoveryPoint : checkpointedRecoveryPoint
+        let recoveryPoint = afterCheckpoint ? nextRecoveryPoint : checkpointedRecoveryPoint
         return Cleanability(
             known, firstDirtyOffset: firstDirty, bound: min(lastStableOffset, recoveryPoint), now: lane.now,
             configuration: configuration)

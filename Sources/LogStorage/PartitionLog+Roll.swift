@@ -3,7 +3,7 @@ internal import RecordFormat
 internal import SystemIO
 
 // A roll does not wait for the disk. Its syncs run in the background, and until they have completed no record
-// of the new segment counts as synced and the recovery point stays in the old segment.
+// of the new segment counts as synced and the recovery point does not advance.
 extension PartitionLog {
     /// Ends the active segment and begins the next at the log's end.
     public func roll() throws(LogError) {
@@ -40,6 +40,9 @@ extension PartitionLog {
         try segments.active.seal(deferring: syncs)
         try writeProducerSnapshot(at: logEndOffset, sync: false)
         let new = try createSegment(now: now)
+        // The journal acknowledges records without a sync of this file, and the sync of a directory need not
+        // write the inodes of its files.
+        syncs.add(try new.file())
         segments.append(new)
         try commit.switchSegment(to: new)
     }

@@ -116,6 +116,12 @@ extension PartitionLog {
 
     // MARK: Checkpoints
 
+    /// The offset that may be checkpointed once the journal has retired the entries below it. It does not
+    /// advance during the syncs of a roll, because a checkpoint syncs only the active segment's indexes.
+    var nextRecoveryPoint: Offset {
+        commit.hasUnsyncedFiles ? min(checkpointedRecoveryPoint, syncedEndOffset) : syncedEndOffset
+    }
+
     /// Prepares a checkpoint of this log and returns the offsets to write. Syncs the indexes, the producer
     /// snapshot and the leader epochs, because recovery does not rebuild them below the recovery point. Does
     /// not wait for unsynced appends: they stay above the recovery point.
@@ -127,7 +133,7 @@ extension PartitionLog {
             return RecoveryPoint(recoveryPoint: logEndOffset, logStartOffset: logStartOffset)
         }
         try checkChangeable()
-        let recoveryPoint = commit.recoveryPoint
+        let recoveryPoint = nextRecoveryPoint
         try awaitRetirement(through: journalSequence)
         if hasUnwrittenEpochs(below: recoveryPoint) { try writeLeaderEpochs() }
         do {

@@ -14,9 +14,6 @@ struct PendingLogCreation {
     /// The number that `LogDirectory.createChild` gave the log's directory. `LogDirectory.addSync` needs
     /// it to make that directory durable.
     let number: Int
-    /// Whether an earlier process has left the files. It may have been killed after it had truncated the
-    /// segment to nothing, so that the disk still has old batches where journal entries would go.
-    var wasFound = false
 
     /// Whether `names` lists only files of a new, empty log. Some of those files may be missing.
     static func isUnused(_ directory: String, _ names: [String], _ fileSystem: any FileSystem) throws -> Bool
@@ -44,7 +41,9 @@ extension PartitionLog {
                 let path = LogLayout.path(place.path, LogLayout.partitionMetadata)
                 syncs.add(try PartitionMetadata(topicID: topicID).overwrite(path, place.fileSystem))
             }
-            if pendingCreation.wasFound { syncs.add(try segments.active.file()) }
+            // The journal acknowledges records without a sync of this file, so its inode must be durable. And
+            // if a killed process has truncated it to nothing, the disk may still have the old batches.
+            syncs.add(try segments.active.file())
             syncs.add(directory: try place.openDirectory())
             try directory.addSync(ofChild: pendingCreation.number, to: syncs)
             if inBackground, pendingCreation.topicID != nil,

@@ -64,13 +64,6 @@ struct SyncProgress {
     /// Whether a roll or the creation is not durable yet.
     var hasUnsyncedFiles: Bool { fileTicketCount > 0 }
 
-    /// The offset that may be checkpointed once the journal has retired the entries below it. After a roll it
-    /// stays below the end of the old segment until that is synced with its size and indexes.
-    var recoveryPoint: Offset {
-        guard let roll = tickets.first(where: { $0.purpose == .roll }) else { return syncedEndOffset }
-        return min(syncedEndOffset, roll.endOffset - 1)
-    }
-
     // MARK: Syncs
 
     mutating func reserveRoom() { tickets.reserveCapacity(8) }

@@ -1,4 +1,5 @@
 internal import Base
+internal import Glibc
 
 /// A block of memory that the kernel reads from or writes to: of fixed size, freed with its last reference.
 ///
@@ -80,6 +81,13 @@ public final class IOBuffer: @unchecked Sendable {
 
     /// Copies a range of another buffer to `position`. Traps when it does not fit.
     public func copy(_ slice: BufferSlice, to position: Int) { copy(slice.bytes, to: position) }
+
+    /// Whether the bytes at `position` equal those of `slice`. Traps when they do not lie within the buffer.
+    public func holds(_ slice: BufferSlice, at position: Int) -> Bool {
+        let own = BufferSlice(self, position..<position + slice.byteCount)
+        return memcmp(base + own.range.lowerBound, slice.buffer.base + slice.range.lowerBound, own.byteCount)
+            == 0
+    }
 
     /// All bytes, for reading.
     public var bytes: RawSpan {

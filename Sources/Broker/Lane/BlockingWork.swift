@@ -15,6 +15,9 @@ enum BlockingResource: Hashable, Sendable {
     case directories(Set<String>)
     /// A log directory, for reads of what is not in the page cache.
     case reads(of: String)
+    /// A log directory, for the small reads of look-ups and coordinators, which must not queue behind
+    /// backfills.
+    case lookUps(in: String)
     case metadataSnapshots
     case certificates
 }

@@ -8,16 +8,16 @@ internal import Transport
 
 /// Where the lanes of a node have uncached parts of logs read.
 struct ColdReader: Sendable {
-    /// Queues a job behind the others of a log directory; false if it is not taken.
-    var submit: @Sendable (_ directory: String, @escaping @Sendable () -> Void) -> Bool = { _, _ in false }
+    /// Queues a job behind the others of its kind and log directory; false if it is not taken.
+    var submit: @Sendable (BlockingResource, @escaping @Sendable () -> Void) -> Bool = { _, _ in false }
     /// See `ReadBudget.trustNanoseconds`.
     var trustNanoseconds = ReadBudget.trustNanoseconds
     /// Whether loads take the pauses of their budget. Simulations have no thread that could.
     var takesPauses = true
 
-    /// One thread for each log directory, so one read at a time is in flight there.
+    /// Each log directory has one read of fetches in flight, and one of look-ups.
     static func on(_ workers: BlockingWork) -> ColdReader {
-        ColdReader(submit: { directory, job in workers.submit(for: .reads(of: directory), job) })
+        ColdReader(submit: { resource, job in workers.submit(for: resource, job) })
     }
 }
 
@@ -74,7 +74,8 @@ final class ColdReads: @unchecked Sendable {
 
     /// Runs `read` on the thread of its log directory, or here if none is available, and calls `then` later
     /// on this lane.
-    func load(_ read: DiskRead, then: @escaping (DiskRead.Outcome) -> Void) {
+    /// - Parameter isLookUp: it is not for a fetch, and does not queue behind those.
+    func load(_ read: DiskRead, isLookUp: Bool = false, then: @escaping (DiskRead.Outcome) -> Void) {
         nonisolated(unsafe) let then = then
         let report: @Sendable (DiskRead.Outcome) -> Void = { [self] outcome in
             // Refused if the lane has ended; then no reader is left.
@@ -88,7 +89,8 @@ final class ColdReads: @unchecked Sendable {
         }
         loadCount += 1
         read.begin(access)
-        let isSent = reader.submit(read.directory.path) { [self] in
+        let path = read.directory.path
+        let isSent = reader.submit(isLookUp ? .lookUps(in: path) : .reads(of: path)) { [self] in
             report(read.run(lane.timeSource, pause: rest))
         }
         if isSent { return }
@@ -126,7 +128,7 @@ final class ColdReads: @unchecked Sendable {
                 return then(.failure(error))
             }
             if let failure = history.failure { return then(.failure(.log(partition, failure))) }
-            return load(read) { [self] outcome in
+            return load(read, isLookUp: true) { [self] outcome in
                 var history = history
                 history.record(outcome)
                 complete(after: history, work, then: then)

@@ -75,7 +75,18 @@ final class ColdFetches: TimerHandler {
         entry.history.record(outcome)
         entry.isUsed = true
         entries[place] = entry
+        if outcome.failure == nil { openFiles(at: place) }
         for batch in waiters { batch.wakeFromOwner() }
+    }
+
+    /// Opens the files that a load has made ready. The reader may not come back while they count as cached,
+    /// and would then start the same load again and again.
+    private func openFiles(at place: Place) {
+        guard let log = core.logs[place.partition] else { return }
+        let access = core.coldReads.access
+        let end = place.offset + 1
+        _ = try? log.read(from: place.offset, maximumByteCount: 1, limit: .logEnd, access: access)
+        _ = try? log.abortedTransactions(from: place.offset, upTo: end, access: access)
     }
 
     /// A read has found its records in memory.

@@ -37,6 +37,8 @@ final class FetchResponder {
             context.span?.noteTopic(item.topicPartition.topic)
             if item.sessionPart?.recordIfChanged(item) == false && options.isIncremental { continue }
             var told = item.told
+            // Clients of these versions do not know the error, and would not retry.
+            if error == .kafkaStorageError, context.version <= 5 { told.errorCode = .notLeaderOrFollower }
             if let slice = item.slice {
                 told.token = regions.count
                 told.byteCount = slice.byteCount

@@ -32,6 +32,8 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
     private var nextOrder: UInt64 = 0
     private var wakeTimer: TimerID?
     private var wakeAt = UInt64.max
+    /// When the first batch times out, as of the last look at all partitions.
+    private var expiryAt = UInt64.max
     private var backoff: Backoff
     private var isPumping = false
     private var isClosed = false
@@ -82,6 +84,10 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         if configuration.usesIdempotence && identity == nil {
             if !active.isEmpty { askForIdentity() }
             next = active.map { expire($0) }.min() ?? .max
+        } else if isWaitingForAllBrokers {
+            // With many partitions, a look at all of them for each new record would slow the responses
+            // further.
+            return arm(expiryAt)
         } else {
             while sendOne(&next) {}
         }
@@ -95,6 +101,13 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             return isIdle
         }
         arm(next)
+    }
+
+    /// Whether nothing can be sent, and nothing times out, before a response comes.
+    private var isWaitingForAllBrokers: Bool {
+        let brokers = core.metadata.brokers.keys
+        return expiryAt != .max && core.lane.now < expiryAt && !brokers.isEmpty
+            && brokers.allSatisfy { inFlightByNode[$0, default: 0] >= configuration.inFlightPerBroker }
     }
 
     private func arm(_ moment: UInt64) {
@@ -115,8 +128,10 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
         var byNode: [Int32: [ProducerBatch]] = [:]
         var byteCounts: [Int32: Int] = [:]
         var isLeaderMissing = false
+        expiryAt = .max
+        defer { next = min(next, expiryAt) }
         for queue in active {
-            next = min(next, expire(queue))
+            expiryAt = min(expiryAt, expire(queue))
             guard let due = sendableTime(queue) else { continue }
             if due > core.lane.now {
                 next = min(next, due)
@@ -128,7 +143,7 @@ final class ProduceSender: ClientMember, @unchecked Sendable {
             else {
                 isLeaderMissing = true
                 noteMissingLeader(queue)
-                next = min(next, expire(queue))
+                expiryAt = min(expiryAt, expire(queue))
                 continue
             }
             if connection.isThrottled {

@@ -12,7 +12,7 @@ internal import SystemIO
 /// | state | on | next |
 /// | --- | --- | --- |
 /// | absent | several logs sync small appends side by side | creating |
-/// | creating | name and first blocks are durable | open |
+/// | creating | name and header are durable | open |
 /// | creating, open | a write finds the disk full; `close` | draining |
 /// | draining | the segments have all entries | removing |
 /// | removing | the removal is durable | absent |
@@ -218,10 +218,9 @@ final class Journal {
     }
 
     private func advanceOpen(_ file: JournalFile) {
+        if 4 * file.ring.liveByteCount >= file.byteCount, !file.isWriting { grow(file) }
+        guard state == .open else { return advance() }
         let ring = file.ring
-        if 4 * ring.liveByteCount > ring.end, mayGrow, hasSpace(for: ring.end + options.growthByteCount) {
-            file.grow()
-        }
         if !revoking.isEmpty { stageRevocations(file) }
         let isWanted = !isRetired(wantedSequence)
         // The newest frame is always live, so an empty one alone is no reason for a checkpoint.
@@ -292,6 +291,19 @@ final class Journal {
         }
     }
 
+    private func grow(_ file: JournalFile) {
+        if mayGrow, hasSpace(for: file.byteCount + options.growthByteCount) {
+            do {
+                try file.grow()
+            } catch {
+                guard error.meansNoRoom else { return fail(error) }
+                mayGrow = false
+            }
+        }
+        statistics.fileByteCount = file.byteCount
+        if file.byteCount == 0 { state = .draining }
+    }
+
     private func hasSpace(for byteCount: Int) -> Bool {
         guard byteCount <= options.maximumByteCount else { return false }
         guard let available = directory.space?.available else { return true }
@@ -304,8 +316,7 @@ final class Journal {
         guard let file, state != .failed else { return }
         if let failure { return handle(failure, of: event) }
         switch event {
-        case .nameSynced, .grown:
-            statistics.fileByteCount = file.ring.end
+        case .nameSynced, .headerWritten:
             if state == .creating, file.isCreated { state = .open }
         case .frameWritten: finishFrame(file)
         case .removed:
@@ -317,16 +328,12 @@ final class Journal {
 
     private func handle(_ error: IOError, of event: JournalFile.Event) {
         // A file system may accept O_DIRECT and still need larger blocks.
-        let isUnsupported = event == .grown && error.errno == .invalidArgument
+        let isUnsupported = event == .headerWritten && error.errno == .invalidArgument
         guard error.meansNoRoom || isUnsupported else { return fail(error) }
-        if event == .grown, state == .open {
-            mayGrow = false
-        } else {
-            // Copy-on-write file systems need space even to overwrite. The waiting logs sync their segments.
-            directory.logger.log(
-                .warn, "journal cannot be written, segments are synced instead", [LogField("reason", error)])
-            state = .draining
-        }
+        // Copy-on-write file systems need space even to overwrite. The waiting logs sync their segments.
+        directory.logger.log(
+            .warn, "journal cannot be written, segments are synced instead", [LogField("reason", error)])
+        state = .draining
         advance()
     }
 

@@ -1,14 +1,14 @@
 internal import Base
 internal import SystemIO
 
-/// The file of a journal: creates it, extends it with zeros, writes frames and removes it, all through the
-/// append queue.
+/// The file of a journal: creates and extends it, writes frames through the append queue, and removes it.
 ///
-/// Frames only overwrite blocks that were written before. Such a write changes no metadata of the file
-/// system, so it is durable with one request to the disk.
+/// From the second lap of the ring on, frames overwrite written blocks. That changes no metadata of the file
+/// system, so it is the cheapest durable write. Filling the file with zeros in advance would make the first
+/// lap as cheap, but those writes delay frames by more than they save.
 final class JournalFile: AppendCompletionHandler {
     /// What the file reports to its journal.
-    enum Event: UInt64 { case nameSynced, grown, frameWritten, removed }
+    enum Event: UInt64 { case nameSynced, headerWritten, frameWritten, removed }
 
     let salt = SystemRandom.seed()
     private(set) var ring = JournalRing()
@@ -23,12 +23,12 @@ final class JournalFile: AppendCompletionHandler {
     private unowned let queue: any AppendQueue
     private let stepByteCount: Int
     private var hasName = false
-    private var byteCount = 0
-    private var isGrowing = false
+    private var hasHeader = false
+    private(set) var byteCount = 0
     private var isUnlinked = false
     private var requestCount = 0
 
-    /// Creates the file. It takes frames after the events `nameSynced` and `grown`.
+    /// Creates the file. It takes frames after the events `nameSynced` and `headerWritten`, and `grow`.
     init(in directory: LogDirectory, queue: any AppendQueue, stepByteCount: Int) throws(IOError) {
         fileSystem = directory.fileSystem
         self.queue = queue
@@ -37,20 +37,24 @@ final class JournalFile: AppendCompletionHandler {
         file = try fileSystem.open(directory.nextJournalPath(), .createSynced)
         requestCount += 1
         queue.sync(directory: names, Self.token(.nameSynced), self)
-        grow()
+        let header = IOBuffer(byteCount: IOBuffer.alignedByteCount)
+        JournalFormat.storeFileHeader(salt: salt, in: header)
+        write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0, .headerWritten)
     }
 
     var path: String { file.path }
-    var isCreated: Bool { hasName && byteCount > 0 }
+    var isCreated: Bool { hasName && hasHeader }
     var isIdle: Bool { requestCount == 0 }
 
-    /// Extends the file by one step, unless that is under way.
-    func grow() {
-        guard !isGrowing else { return }
-        isGrowing = true
-        let zeros = IOBuffer(byteCount: max(stepByteCount, IOBuffer.alignedByteCount))
-        if byteCount == 0 { JournalFormat.storeFileHeader(salt: salt, in: zeros) }
-        write([BufferSlice(zeros, 0..<stepByteCount)], at: byteCount, .grown)
+    /// Allocates one more step. No write may be in flight: the file system would wait for it.
+    func grow() throws(IOError) {
+        do {
+            try file.allocate(Int64(byteCount)..<Int64(byteCount + stepByteCount))
+        } catch  where error.errno == .notSupported {
+            // The frames extend the file.
+        }
+        byteCount += stepByteCount
+        ring.end = byteCount
     }
 
     /// Seals `frame` and queues its write.
@@ -86,12 +90,7 @@ final class JournalFile: AppendCompletionHandler {
         requestCount -= 1
         switch event {
         case .nameSynced: hasName = failure == nil
-        case .grown:
-            isGrowing = false
-            if failure == nil {
-                byteCount += stepByteCount
-                ring.end = byteCount
-            }
+        case .headerWritten: hasHeader = failure == nil
         case .frameWritten: isWriting = false
         case .removed: break
         }

@@ -10,8 +10,8 @@ public struct JournalOptions: Sendable {
     public var bulkByteCount = 128 << 10
     /// The most that waits for one write of the journal. Further appends sync their segments.
     public var frameByteCount = 4 << 20
-    /// The file grows in such steps. Appends wait while the file system extends it, so they are small.
-    public var growthByteCount = 512 << 10
+    /// The file grows in such steps. It has to hold what arrives during one slow write.
+    public var growthByteCount = 4 << 20
     /// The file's largest size. A larger one needs fewer checkpoints, and takes longer to replay.
     public var maximumByteCount = 128 << 20
     /// A segment is synced in the background when the journal has this much of it. One sync of much more

@@ -88,25 +88,32 @@ struct JournalReplay: Sendable {
         }
         let entries = all.filter { $0.topicID == last.topicID }
         var runs: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
+        var files: [any File] = []
         let segments = Dictionary(grouping: entries, by: \.segmentBaseOffset)
         for (baseOffset, inSegment) in segments.sorted(by: { $0.key < $1.key }) {
             guard let file = try open(LogLayout.path(path, LogLayout.fileName(.log, baseOffset))) else {
                 continue
             }
+            // After a failed write-back, the page cache shows bytes that the disk does not have.
+            directory.discardCache(of: file, from: inSegment[0].position)
+            files.append(file)
             runs += Self.contiguousRuns(inSegment).map { (file, $0) }
         }
-        for (file, run) in runs where try holdsOtherBatches(file, run) {
-            logger.log(
-                .warn,
-                "journal entries discarded: another broker has changed the log since they were written",
-                [LogField("path", file.path)])
-            return [:]
+        var missing: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
+        for (file, run) in runs {
+            let stored = read(run, of: file)
+            if try holdsOtherBatches(file, run, stored) {
+                logger.log(
+                    .warn,
+                    "journal entries discarded: another broker has changed the log since they were written",
+                    [LogField("path", file.path)])
+                return [:]
+            }
+            // Writing only what differs lets a killed broker start on a full copy-on-write file system.
+            if !Self.matches(run, stored) { missing.append((file, run)) }
         }
-        // Also write bytes that seem to be there: after a failed sync they may be only in the page cache.
-        for (index, (file, run)) in runs.enumerated() {
-            try file.write(run.map(\.batches), at: run[run.startIndex].position)
-            if index + 1 == runs.count || runs[index + 1].file !== file { try file.sync(.data) }
-        }
+        for (file, run) in missing { try file.write(run.map(\.batches), at: run[run.startIndex].position) }
+        for file in files { try file.sync(.data) }
         return entries.last { $0.kind == .append }.map { [last.partition: $0.endOffset] } ?? [:]
     }
 
@@ -144,13 +151,26 @@ struct JournalReplay: Sendable {
         return runs
     }
 
+    /// What the segment has where the entries belong. Unreadable sectors are damage, which the entries
+    /// repair.
+    private func read(_ run: ArraySlice<JournalEntry>, of file: any File) -> BufferSlice {
+        let buffer = IOBuffer(byteCount: run.reduce(0) { $0 + $1.batches.byteCount })
+        let byteCount = try? file.read(into: buffer, 0..<buffer.byteCount, at: run[run.startIndex].position)
+        return BufferSlice(buffer, 0..<(byteCount ?? 0))
+    }
+
+    private static func matches(_ run: ArraySlice<JournalEntry>, _ stored: BufferSlice) -> Bool {
+        guard stored.byteCount == stored.buffer.byteCount else { return false }
+        let start = run[run.startIndex].position
+        return run.allSatisfy { stored.buffer.holds($0.batches, at: Int($0.position - start)) }
+    }
+
     /// Whether an intact batch with another checksum stands where an entry begins. No crash leaves that, only
     /// a broker that has appended to the log without knowing the journal.
-    private func holdsOtherBatches(_ file: any File, _ run: ArraySlice<JournalEntry>) throws -> Bool {
-        let start = run[run.startIndex].position
-        let buffer = IOBuffer(byteCount: run.reduce(0) { $0 + $1.batches.byteCount })
-        // Sectors that cannot be read are damage, which the entries repair.
-        let byteCount = (try? file.read(into: buffer, 0..<buffer.byteCount, at: start)) ?? 0
+    private func holdsOtherBatches(
+        _ file: any File, _ run: ArraySlice<JournalEntry>, _ stored: BufferSlice
+    ) throws -> Bool {
+        let (start, buffer, byteCount) = (run[run.startIndex].position, stored.buffer, stored.byteCount)
         let fileByteCount = try file.byteCount()
         for entry in run where entry.position - start < byteCount {
             guard

@@ -27,7 +27,7 @@ public final class RingAppendQueue: AppendQueue {
 
     public var name: String { "io_uring" }
     public var pendingCount: Int { requests.count }
-    public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty || ring.hasCompletions }
+    public var hasDeliverableEvents: Bool { !ready.isEmpty || !backlog.isEmpty || hasCompletions }
 
     let ring: SubmissionRing
     private let writeMethod: WriteMethod
@@ -41,7 +41,11 @@ public final class RingAppendQueue: AppendQueue {
     /// write.
     private var isSubmissionOwed = false
     private let completions: UnsafeMutableBufferPointer<RingCompletion>
+    /// The part of `completions` that is not handled yet. A handler may poll, and then continues with it.
+    private var unhandled = 0..<0
     private let clock = SystemClock()
+
+    private var hasCompletions: Bool { !unhandled.isEmpty || ring.hasCompletions }
 
     /// - Parameters:
     ///   - entries: requests handed over at once; more wait for the next batch.
@@ -226,7 +230,7 @@ public final class RingAppendQueue: AppendQueue {
     public func poll(waitNanoseconds: UInt64?) -> Int {
         isSubmissionOwed = !prepareBacklog()
         var delivered = 0
-        if !ready.isEmpty || ring.hasCompletions {
+        if !ready.isEmpty || hasCompletions {
             // The kernel works on what is new while the handlers run.
             _ = enter { () throws(IOError) in try ring.submit(sparing: event) }
             delivered = deliverReady() + drain()
@@ -250,7 +254,7 @@ public final class RingAppendQueue: AppendQueue {
                 left = end > now ? end - now : 0
             }
             isSubmissionOwed = !prepareBacklog()
-            if !ready.isEmpty { left = 0 }
+            if !ready.isEmpty || !unhandled.isEmpty { left = 0 }
             _ = enter { () throws(IOError) in try ring.submitAndWait(nanoseconds: left) }
             delivered += deliverReady() + drain()
             if left == 0 { break }
@@ -273,17 +277,24 @@ public final class RingAppendQueue: AppendQueue {
     /// Works off all completions there are.
     /// - Returns: the events delivered.
     private func drain() -> Int {
-        var delivered = 0
+        var delivered = handleCompletions()
         var left = ring.outstanding
         while left > 0 {
             let count = ring.drain(into: completions)
-            var number = 0
-            while number < count {
-                delivered += handleCompletion(completions[number])
-                number += 1
-            }
+            unhandled = 0..<count
+            delivered += handleCompletions()
             left -= max(count, 1)
             if count < completions.count { break }
+        }
+        return delivered
+    }
+
+    private func handleCompletions() -> Int {
+        var delivered = 0
+        while !unhandled.isEmpty {
+            let completion = completions[unhandled.lowerBound]
+            unhandled = unhandled.lowerBound + 1..<unhandled.upperBound
+            delivered += handleCompletion(completion)
         }
         return delivered
     }
