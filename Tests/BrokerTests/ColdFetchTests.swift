@@ -113,6 +113,8 @@ struct ColdFetchTests {
                 DiskFault([.read], paths: .hasSuffix(".log"), trigger: .from(1), effect: .fail(.inputOutput))
             ]))
         #expect(try setup.client.fetch(request)[0].0.errorCode == .kafkaStorageError)
+        try setup.client.send(request, version: 5)
+        #expect(try setup.client.fetched(version: 5).1[0].0.errorCode == .notLeaderOrFollower)
         setup.disk.liftFaults()
         let release = setup.stallDisk()
         try setup.park(request)

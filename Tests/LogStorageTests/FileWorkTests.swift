@@ -82,6 +82,17 @@ struct FileWorkTests {
         #expect(try lane.names(in: "/one/t-1").count { $0.hasSuffix(".log") } == 1)
     }
 
+    @Test("a log that loses a segment at every check still closes the segments that are not read")
+    func releaseDuringRetention() throws {
+        let lane = try Lane()
+        let log = try lane.log(records: 40)
+        lane.settings.retentionByteCount = log.byteCount / 2
+        log.updateConfiguration(lane.settings)
+        #expect(lane.manager.maintain() > 0)
+        lane.threads.runAll()
+        #expect(log.segmentCount > 1 && log.segments.all.dropLast().allSatisfy { $0.openedFile == nil })
+    }
+
     @Test("no crash during retention brings back records that were seen to be deleted", arguments: 0...4)
     func retentionCrash(steps: Int) throws {
         let lane = try Lane()

@@ -107,6 +107,44 @@ struct JournalTests {
         #expect(try node.texts(ofLog: 1) == ["before", "after"])
     }
 
+    @Test("the file of a new segment is synced before the journal acknowledges a record in it")
+    func newSegmentInode() throws {
+        let node = try JournalFixture()
+        let log = try node.create(1)
+        let synced = try node.operations {
+            try node.append("before", to: log)
+            node.settle()
+        }.filter { $0.operation == .sync }.map(\.subject)
+        #expect(synced.contains(JournalFixture.segmentPath(1)))
+        let afterRoll = try node.operations {
+            try log.roll()
+            node.settle()
+        }.filter { $0.operation == .sync }.map(\.subject)
+        #expect(afterRoll.contains { $0.hasSuffix(LogLayout.fileName(.log, Offset(1))) })
+    }
+
+    @Test("the recovery point does not advance while the indexes of a rolled segment are unsynced")
+    func checkpointDuringRoll() throws {
+        let node = try JournalFixture()
+        try node.acknowledge("a", "b", "c")
+        try node.logs[0].roll()
+        #expect(node.logs[0].nextRecoveryPoint == .zero)
+        node.settle()
+        #expect(node.logs[0].nextRecoveryPoint == Offset(4))
+    }
+
+    @Test("a start after a kill writes no segment, so it works on a full disk")
+    func replayWithoutWrites() throws {
+        let node = try JournalFixture()
+        try node.acknowledge("a", "b")
+        node.kill()
+        let writes = try node.operations { try node.start() }.filter { $0.operation == .write }
+        #expect(!writes.contains { $0.subject == JournalFixture.segmentPath() })
+        node.crash()
+        try node.start()
+        #expect(try node.texts() == ["first", "a", "b"])
+    }
+
     @Test("appends through the journal allocate nothing", arguments: [AppendQueueChoice.ioUring, .epoll])
     func allocations(_ choice: AppendQueueChoice) throws {
         let path = NSTemporaryDirectory() + "dmq-journal-test-" + UUID().uuidString

@@ -71,6 +71,28 @@ struct SyncedFileTests {
         }
     }
 
+    @Test("A handler may wait for the other requests", arguments: QueueKind.allCases)
+    func nestedPoll(_ kind: QueueKind) throws {
+        final class Waiting: AppendCompletionHandler {
+            var wait: (() -> Void)?
+            var tokens: [UInt64] = []
+
+            func appendQueue(completed event: AppendEvent, _ token: CompletionToken, failure: IOError?) {
+                tokens.append(token.rawValue)
+                wait.take()?()
+            }
+        }
+        try withDirectory(in: Self.parents[1]) { path in
+            let queue = try kind.make()
+            let file = try files.open(path + "/file", .createNew)
+            let handler = Waiting()
+            handler.wait = { _ = finish(queue) }
+            for token: UInt64 in 0..<32 { queue.sync(file, CompletionToken(rawValue: token), handler) }
+            _ = finish(queue)
+            #expect(handler.tokens.sorted() == Array(0..<32))
+        }
+    }
+
     @Test("The queue keeps a directory open until it is synced", arguments: QueueKind.allCases, parents)
     func directory(_ kind: QueueKind, parent: String) throws {
         try withDirectory(in: parent) { path in
