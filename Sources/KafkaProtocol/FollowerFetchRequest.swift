@@ -4,6 +4,7 @@ public import RecordFormat
 /// but its partitions are in one list of plain values, which the next request reuses. A `FetchRequest` needs
 /// two allocations for each partition.
 public struct FollowerFetchRequest: RequestMessage {
+    /// The general form of the answer; followers decode it as `FollowerFetchResponse`.
     public typealias Response = FetchResponse
     public static let name = FetchRequest.name
     /// ReplicaState, by which the leader recognizes a restarted broker, came with version 15.

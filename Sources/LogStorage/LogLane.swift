@@ -25,7 +25,7 @@ public final class LogLane {
     private var jitter: SeededGenerator
     private var dirtyLogs: [PartitionLog] = []
     private var isFlushing = false
-    /// While true, `AppendMethod.direct` writes appends but postpones syncs and journal writes, so that
+    /// While true, `AppendMethod.direct` writes appends but postpones syncs of active segments, so that
     /// further appends can share them. The caller must call `syncHeld` soon.
     public var holdsSyncs = false
     /// Whether `syncHeld` would start a sync now. True if a log has a postponed sync and this lane (thread)
@@ -117,7 +117,8 @@ public final class LogLane {
         var index = 0
         while index < journals.count {
             if journals[index].isReady {
-                if holdsSyncs && !releasesJournals {
+                // Entries already collect while a frame is in flight, so only a stream is worth waiting for.
+                if holdsSyncs && !releasesJournals && (journals[index].mayDelay || isQueueAway) {
                     holdsBack = true
                     owesSyncs = true
                 } else {

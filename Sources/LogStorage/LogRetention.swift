@@ -171,7 +171,8 @@ extension PartitionLog {
     private func noteSetAside(_ count: Int, of deleted: [LogSegment]) {
         segments.prepend(deleted[count...])
         guard count > 0 else { return }
-        let due = lane.monotonicMilliseconds + UInt64(max(0, configuration.fileDeleteDelayMilliseconds))
+        let due = lane.monotonicMilliseconds.addingSaturated(
+            UInt64(max(0, configuration.fileDeleteDelayMilliseconds)))
         for segment in deleted[..<count] {
             deletedFiles.add(DeletedFiles.Entry(segment: segment, dueMilliseconds: due))
         }

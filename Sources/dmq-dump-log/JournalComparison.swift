@@ -1,3 +1,4 @@
+import Base
 import LogStorage
 import RecordFormat
 import SystemIO

@@ -163,7 +163,7 @@ public struct JournalContents: Sendable {
         let endOffset: Int64 = try reader.read()
         let byteCount = Int(try reader.read(UInt32.self))
         let nameByteCount = Int(try reader.read(UInt8.self))
-        let name = try reader.readBytes(nameByteCount).withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
+        let name = String(decoding: [UInt8](copying: try reader.readBytes(nameByteCount)), as: UTF8.self)
         let start = range.lowerBound + reader.position
         try reader.skip(byteCount)
         // The name becomes part of a path.
