@@ -211,6 +211,7 @@ extension LogManager {
                 }
                 round.awaitedCount += 1
                 try part.log.startWritingLeaderEpochs { [weak self] error in
+                    if let error { round.refusal = error }
                     if error == nil, part.isCurrent { self?.record(point, of: part, in: round) }
                     noteEnded()
                 }

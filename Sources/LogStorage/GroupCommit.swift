@@ -423,8 +423,8 @@ final class GroupCommit: AppendCompletionHandler {
         progress.truncate(to: endOffset)
         if isSynced { progress.noteSynced(through: endOffset) }
         journaled?.noteTruncation(segmentEndOffset: progress.segmentEndOffset)
-        // A sync that was requested before a failure is still owed to the appends that remain.
-        wantsSync = wantsSync && failure != nil
+        // A sync that was requested and not started is still owed to the appends that remain.
+        wantsSync = wantsSync && syncedEndOffset < endOffset
         mayDelaySync = false
         failure = nil
         if wantsSync { noteFlush() }

@@ -38,8 +38,15 @@ final class RequestSeries {
 
     /// Reads the next batch of each partition.
     func fetch() throws {
+        let before = fetchOffsets
         try consumer.send(request(for: batches.indices, waitMilliseconds: 0), version: Self.fetchVersion)
-        try receiveBatches(count: batches.count)
+        _ = try receiveBatches()
+        // The broker leaves out a partition whose pages the kernel has evicted, if others have records.
+        for index in batches.indices where fetchOffsets[index] == before[index] {
+            try consumer.send(
+                request(for: index..<(index + 1), waitMilliseconds: 0), version: Self.fetchVersion)
+            try receiveOneBatch()
+        }
     }
 
     /// A fetch of all partitions waits at their ends, and one of them gets a batch. librdkafka fetches so.
@@ -58,7 +65,7 @@ final class RequestSeries {
         try consumer.send(request, version: Self.fetchVersion)
         followed = (followed + 1) % batches.count
         try produce(to: followed..<(followed + 1))
-        try receiveBatches(count: 1)
+        try receiveOneBatch()
     }
 
     private func produce(to partitions: Range<Int>) throws {
@@ -87,8 +94,14 @@ final class RequestSeries {
             topics: [FetchRequest.FetchTopic(topic: topic, partitions: asked)])
     }
 
-    /// Takes the response to a fetch, which has one batch each for `count` partitions.
-    private func receiveBatches(count: Int) throws {
+    private func receiveOneBatch() throws {
+        let count = try receiveBatches()
+        if count != 1 { throw BenchmarkError.wrongResult("\(count) partitions had records, not 1") }
+    }
+
+    /// Takes the response to a fetch, which has at most one batch for each partition.
+    /// - Returns: the number of batches.
+    private func receiveBatches() throws -> Int {
         let response = try consumer.receive(FetchRequest.self, version: Self.fetchVersion)
         try check(response.errorCode)
         session.id = response.sessionID
@@ -100,9 +113,7 @@ final class RequestSeries {
             fetchOffsets[index] = Offset(fetchOffsets[index].rawValue + Int64(recordCount))
             foundCount += 1
         }
-        if foundCount != count {
-            throw BenchmarkError.wrongResult("\(foundCount) partitions had records, not \(count)")
-        }
+        return foundCount
     }
 
     private func check(_ code: ErrorCode) throws {

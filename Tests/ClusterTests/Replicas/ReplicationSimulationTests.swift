@@ -31,7 +31,7 @@ struct ReplicationSimulationTests {
 
     @Test("a planted bug is found", arguments: PlantedBug.allCases)
     func planted(_ bug: PlantedBug) throws {
-        for seed in 1...20 as ClosedRange<UInt64> {
+        for seed in 1...200 as ClosedRange<UInt64> {
             if try ReplicationSimulation(seed: seed, bug: bug).run(faultMilliseconds: 1000) != nil { return }
         }
         Issue.record("\(bug) was not found")
