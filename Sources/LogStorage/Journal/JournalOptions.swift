@@ -7,7 +7,7 @@ public struct JournalOptions: Sendable {
     public var demandCount = 16
     /// A log that has more than this to sync at once syncs its segment: writing the bytes twice would cost
     /// more than the sync.
-    public var bulkByteCount = 128 << 10
+    public var bulkByteCount = 32 << 10
     /// The most that waits for one write of the journal. Further appends sync their segments.
     public var frameByteCount = 4 << 20
     /// The file grows in such steps. It has to hold what arrives during one slow write.
