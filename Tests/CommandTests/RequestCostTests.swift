@@ -20,6 +20,9 @@ struct RequestCostTests {
             let costs = try run.objects()
             #expect(costs.count == 16)
             for cost in costs {
+                // The kernel may evict stored batches once they are synced, and loading them allocates.
+                let isStored = cost["request"] as? String == "fetch" && cost["batch"] as? String != "1 record"
+                if isStored && options.contains("synced") { continue }
                 // Six large batches fill a buffer, and the next buffer has an object. The rest is for timers.
                 let fillsBuffer = cost["batch"] as? String != "1 record" && cost["partitions"] as? Int == 6
                 #expect(try #require(cost["allocations"] as? Double) <= (fillsBuffer ? 1.5 : 0.5), "\(cost)")
