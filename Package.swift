@@ -55,7 +55,7 @@ func executable(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 
 /// Suites that spend their time in their own simulators. The others test optimized modules in release builds
 /// too, but optimizing those suites themselves would take longer than running them.
-let optimizedSuites: Set = ["ClusterTests", "RaftConsensusTests", "SimulationTests"]
+let optimizedSuites: Set = ["BalancingTests", "ClusterTests", "RaftConsensusTests", "SimulationTests"]
 
 func tests(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [], resources: [Resource] = []
@@ -149,6 +149,9 @@ let package = Package(
         // Level 3: placement, drain, health, lag and offset reset, as pure functions.
         library("ClusterRules", ["Base", "Names", "RecordFormat"]),
 
+        // Level 3: the balancer's planner, as a pure function.
+        library("Balancing", ["Base", "Names", "RecordFormat"]),
+
         // Level 3: leaders, followers and in-sync replicas.
         library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
 
@@ -182,7 +185,7 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules",
+                "ClusterRules", "Balancing",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.
@@ -283,6 +286,7 @@ let package = Package(
                 "ClusterRules",
             ]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
+        tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
             "ClusterToolsTests",
             ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),

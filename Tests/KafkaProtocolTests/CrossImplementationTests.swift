@@ -68,8 +68,8 @@ struct CrossImplementationTests {
             }
             #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound)
         }
-        // Coordinate is dmq's own.
-        for request in MessageCatalog.requests where request.apiKey != .coordinate {
+        let own: [APIKey] = [.coordinate, .balance, .reportLoad]
+        for request in MessageCatalog.requests where !own.contains(request.apiKey) {
             #expect(list["\(request.name)"] != nil, "\(request.name)")
         }
     }

@@ -55,6 +55,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("KafkaProtocol", level: 2, ["Base", "Names", "RecordFormat"]),
     ModuleRule("ClusterMetadata", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
     ModuleRule("ClusterRules", level: 3, ["Base", "Names", "RecordFormat"]),
+    ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
         "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
     ModuleRule(
@@ -88,7 +89,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules",
+            "ClusterRules", "Balancing",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -166,6 +167,9 @@ let moduleRules: [ModuleRule] = [
             "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds", "ClusterRules",
         ], system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
+    ModuleRule(
+        "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
+        system: testing),
     ModuleRule(
         "ClusterToolsTests", level: testLevel,
         ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"],

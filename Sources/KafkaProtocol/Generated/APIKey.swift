@@ -94,6 +94,8 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case alterShareGroupOffsets = 91
     case deleteShareGroupOffsets = 92
     case coordinate = 200
+    case balance = 201
+    case reportLoad = 202
 }
 
 extension APIKey {
@@ -302,6 +304,8 @@ extension APIKey {
         "",  // 198
         "",  // 199
         "Coordinate",  // 200 Coordinate
+        "Balance",  // 201 Balance
+        "ReportLoad",  // 202 ReportLoad
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -509,6 +513,8 @@ extension APIKey {
         0...0,  // 198
         0...0,  // 199
         0...0,  // 200 Coordinate
+        0...0,  // 201 Balance
+        0...0,  // 202 ReportLoad
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -716,5 +722,7 @@ extension APIKey {
         Int16.max,  // 198
         Int16.max,  // 199
         0,  // 200 Coordinate
+        0,  // 201 Balance
+        0,  // 202 ReportLoad
     ]
 }

@@ -95,6 +95,8 @@ public enum MessageCatalog {
         AlterShareGroupOffsetsRequest.self,
         DeleteShareGroupOffsetsRequest.self,
         CoordinateRequest.self,
+        BalanceRequest.self,
+        ReportLoadRequest.self,
     ]
 
     /// By API key.
@@ -189,6 +191,8 @@ public enum MessageCatalog {
         AlterShareGroupOffsetsResponse.self,
         DeleteShareGroupOffsetsResponse.self,
         CoordinateResponse.self,
+        BalanceResponse.self,
+        ReportLoadResponse.self,
     ]
 
     /// By name.

@@ -1,0 +1,19 @@
+public import RecordFormat
+
+/// Why a log directory that is online should not hold leaders. The raw values are sent in heartbeats.
+public enum DiskTrouble: Int8, CaseIterable, Sendable {
+    /// Writes or syncs complete, but take far too long.
+    case slow = 1
+    /// A write or sync has not completed.
+    case hanging = 2
+    /// It refuses records.
+    case full = 3
+}
+
+/// Why the controller keeps leaderships away from a broker that is not fenced.
+public enum Demotion: Hashable, Sendable {
+    /// Its heartbeats or its followers' fetches have stopped: it is paused, or cut off.
+    case unreachable
+    /// Only the replicas in this directory are affected.
+    case disk(DirectoryID, DiskTrouble)
+}
