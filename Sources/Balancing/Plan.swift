@@ -22,7 +22,8 @@ public struct Move: Hashable, Sendable {
         case lane(broker: Int32, from: Int, to: Int)
         /// Between indexes of `BrokerState.directories`.
         case directory(broker: Int32, from: Int, to: Int)
-        /// A new replica is copied from the leader. The old one is removed when all others are in sync.
+        /// A new replica is copied from the leader. The old one is removed when all others are in sync. If
+        /// several replicas leave lost or drained brokers, this names the first; `replicas` has them all.
         case copy(from: Int32, to: Int32)
     }
 

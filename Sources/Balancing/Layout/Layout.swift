@@ -1,0 +1,152 @@
+internal import RecordFormat
+
+/// The cluster as it will be when the moves in flight and the moves planned so far are complete. Goals read
+/// it and add their moves, so no goal overlooks what another has planned.
+///
+/// Brokers, topics, partitions and replicas are indexes of flat arrays, which keeps a plan for 100,000
+/// partitions free of hashing and allocation.
+struct Layout {
+    struct Broker {
+        let id: Int32
+        /// The same number for the same rack; `noRack` for none.
+        let rack: Int
+        let isActive: Bool
+        let isLost: Bool
+        let isDraining: Bool
+        /// Would accept replicas if it were active and not demoted.
+        let isOpen: Bool
+        let acceptsReplicas: Bool
+        let acceptsLeaders: Bool
+    }
+
+    struct Partition {
+        let topic: Int
+        /// Indexes of `Layout.replicas`, the preferred leader first.
+        let replicas: Range<Int>
+        let byteCount: Double
+        /// What each replica causes, whichever leads.
+        let replicaTraffic: Double
+        let leaderTraffic: Double
+        let isPlacedByHand: Bool
+        let isResting: Bool
+        /// The broker that leads now.
+        let leader: Int?
+        /// Has a move in flight or in the plan.
+        var isMoving: Bool
+        var outOfSyncCount = 0
+
+        /// Whether a move that can wait may choose this partition.
+        var isFree: Bool { !isMoving && !isPlacedByHand && leader != nil && outOfSyncCount == 0 }
+    }
+
+    struct Replica {
+        var broker: Int
+        /// An index of `Disks.all`.
+        var disk: Int?
+        let lane: Int16
+        let isInSync: Bool
+    }
+
+    static let noRack = -1
+
+    let cluster: ClusterState
+    /// Those of `cluster.brokers`, then those that have replicas and are not registered.
+    var brokers: [Broker] = []
+    /// By topic: its indexes of `partitions`.
+    var topics: [Range<Int>] = []
+    var partitions: [Partition] = []
+    var replicas: [Replica] = []
+    var disks = Disks()
+    /// Brokers that moves in flight give replicas to, except moves made by hand.
+    var receiving: Set<Int> = []
+
+    var replicaCounts: [Int] = []
+    var leaderCounts: [Int] = []
+    var topicReplicas = TopicCounts([], brokerCount: 0)
+    var topicLeaders = TopicCounts([], brokerCount: 0)
+    var sizes = Gauge(binCount: 0, members: [])
+    var replicaTraffic = Gauge(binCount: 0, members: [])
+    var leaderTraffic = Gauge(binCount: 0, members: [])
+
+    var plan = Plan()
+
+    /// The brokers that share replicas evenly.
+    var holders: [Int] { sizes.members }
+    /// The brokers that share leaderships evenly.
+    var leaders: [Int] { leaderTraffic.members }
+
+    func name(of partition: Int) -> TopicPartition {
+        let topic = partitions[partition].topic
+        return TopicPartition(
+            topic: cluster.topics[topic].name, partition: Int32(partition - topics[topic].lowerBound))
+    }
+
+    /// The preferred leader. A broker that leads in its place does so only for a while, so it does not count.
+    func preferredLeader(of partition: Int) -> Int {
+        replicas[partitions[partition].replicas.lowerBound].broker
+    }
+
+    func holds(_ broker: Int, _ partition: Int) -> Bool {
+        partitions[partition].replicas.contains { replicas[$0].broker == broker }
+    }
+
+    func replicaCount(of topic: Int, on broker: Int) -> Int {
+        topicReplicas[topic, broker] ?? topics[topic].count { holds(broker, $0) }
+    }
+
+    func leaderCount(of topic: Int, on broker: Int) -> Int {
+        topicLeaders[topic, broker] ?? topics[topic].count { preferredLeader(of: $0) == broker }
+    }
+
+    /// The replicas of a partition in a rack, besides one of them.
+    func count(inRack rack: Int, _ partition: Int, besides replica: Int) -> Int {
+        partitions[partition].replicas.count { $0 != replica && brokers[replicas[$0].broker].rack == rack }
+    }
+
+    /// Whether a partition is spread over racks at least as evenly after a replica has moved to `target`. A
+    /// broker without a rack may be in any, so it is no substitute for a rack's only replica.
+    func keepsRackSpread(_ partition: Int, moving replica: Int, to target: Int) -> Bool {
+        let (old, new) = (brokers[replicas[replica].broker].rack, brokers[target].rack)
+        if old == new { return true }
+        let staying = count(inRack: old, partition, besides: replica)
+        if new == Self.noRack, staying == 0 { return false }
+        return count(inRack: new, partition, besides: replica) <= staying
+    }
+
+    /// Whether a replica may be copied to `target` without harm to racks and disks.
+    func mayCopy(_ partition: Int, _ replica: Int, to target: Int, diskLimit: Double) -> Bool {
+        brokers[target].acceptsReplicas && !holds(target, partition)
+            && keepsRackSpread(partition, moving: replica, to: target)
+            && disks.hasRoom(on: target, for: partitions[partition].byteCount, upTo: diskLimit)
+    }
+
+    /// Whether a copy leaves traffic and sizes at least as well balanced as they are.
+    func keepsLoad(_ partition: Int, from source: Int, to target: Int) -> Bool {
+        replicaTraffic.allows(partitions[partition].replicaTraffic, from: source, to: target)
+            && sizes.allows(partitions[partition].byteCount, from: source, to: target)
+    }
+
+    /// Whether a replica of a free partition may take over from its preferred leader.
+    func mayLead(_ partition: Int, _ replica: Int) -> Bool {
+        let candidate = replicas[replica]
+        return partitions[partition].leader == preferredLeader(of: partition)
+            && candidate.broker != preferredLeader(of: partition) && brokers[candidate.broker].acceptsLeaders
+            && candidate.disk.map { disks.all[$0].mayLead } ?? true
+    }
+
+    /// The best broker for a replica that has to move: in the rack with the fewest replicas of the partition,
+    /// then with the fewest of the topic, then with the fewest in all.
+    func bestTarget(_ partition: Int, _ replica: Int, where isAllowed: (Int) -> Bool) -> Int? {
+        var best: (broker: Int, rank: (Int, Int, Int))?
+        let topic = partitions[partition].topic
+        for broker in holders where !holds(broker, partition) {
+            let rack = brokers[broker].rack
+            let rank = (
+                count(inRack: rack, partition, besides: replica) + (rack == Self.noRack ? 1 : 0),
+                topicReplicas[topic, broker] ?? 0, replicaCounts[broker]
+            )
+            if best.map({ rank < $0.rank }) ?? true, isAllowed(broker) { best = (broker, rank) }
+        }
+        return best?.broker
+    }
+}

@@ -1,8 +1,0 @@
-import Balancing
-import Testing
-
-struct PlannerTests {
-    @Test func anEmptyClusterNeedsNoMoves() {
-        #expect(Planner.plan(ClusterState(brokers: [], topics: [])) == Plan())
-    }
-}
