@@ -243,7 +243,7 @@ let package = Package(
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
                 "Security", "KafkaProtocol",
                 "ClusterMetadata",
-                "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
+                "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
             ]),
         .target(
             name: "CBaseline", dependencies: ["CShims"], path: "Benchmarks/CBaseline",

@@ -32,7 +32,7 @@ internal import CommandLineKit
 
 /// The commands that parse their own command line, and have a `--help` of their own.
 enum BenchTool: String {
-    case produce, consume, mixed, topics, client, acl, tls, metadata
+    case produce, consume, mixed, topics, client, acl, tls, metadata, planner
     case endToEnd = "end-to-end"
 }
 
@@ -44,26 +44,20 @@ func run(_ tool: BenchTool, _ arguments: [String]) async throws -> Int32 {
     case .mixed: try await TrafficCommand.run(.mixed, arguments)
     case .topics: try await TopicsCommand.run(arguments)
     case .client: try await ClientCommand.run(arguments)
-    case .acl: try runAcl(arguments)
+    case .acl: try runTool(AclCommand.description, arguments) { AclCommand($0).run() }
     case .tls: try await TLSCommand.run(arguments)
-    case .metadata: try runMetadata(arguments)
+    case .metadata: try runTool(MetadataCommand.description, arguments) { try MetadataCommand($0).run() }
+    case .planner: try runTool(PlannerCommand.description, arguments) { PlannerCommand($0).run() }
     }
 }
 
-/// Runs `dmq-bench metadata`.
-func runMetadata(_ arguments: [String]) throws -> Int32 {
-    switch try CommandLineParser(MetadataCommand.description).parse(arguments) {
+/// Parses the command line of a tool, and runs the tool or prints its help.
+func runTool(
+    _ description: CommandDescription, _ arguments: [String], _ run: (ParsedCommand) throws -> Void
+) throws -> Int32 {
+    switch try CommandLineParser(description).parse(arguments) {
     case .help(let text): print(text, terminator: "")
-    case .run(let command): try MetadataCommand(command).run()
-    }
-    return 0
-}
-
-/// Runs `dmq-bench acl`.
-func runAcl(_ arguments: [String]) throws -> Int32 {
-    switch try CommandLineParser(AclCommand.description).parse(arguments) {
-    case .help(let text): print(text, terminator: "")
-    case .run(let command): AclCommand(command).run()
+    case .run(let command): try run(command)
     }
     return 0
 }

@@ -131,7 +131,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
             "Security", "KafkaProtocol",
             "ClusterMetadata",
-            "RaftController", "DMQClient", "CBaseline", "CAllocationCounter",
+            "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
         ],
         system: ["Foundation", "Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),

@@ -57,7 +57,9 @@ enum DiskRelief {
         let (partition, replica) = (resident.partition, resident.replica)
         if layout.partitions[partition].isMoving { return }
         func hasRoom(_ broker: Int) -> Bool {
-            layout.disks.hasRoom(on: broker, for: resident.byteCount, upTo: Disks.comfortableShare)
+            // A broker that has not reported its disks may be even fuller.
+            !layout.disks.of(broker).isEmpty
+                && layout.disks.hasRoom(on: broker, for: resident.byteCount, upTo: Disks.comfortableShare)
         }
         if staysOnBroker {
             let broker = layout.replicas[replica].broker

@@ -58,12 +58,16 @@ struct Filling {
     }
 
     private func fill(topic: Int, from partitions: [Int], _ layout: inout Layout) {
-        var (replicaCount, byteCount) = (0, 0.0)
+        var (replicaCount, byteCount, hasSpare) = (0, 0.0, false)
         for partition in layout.topics[topic] {
             let state = layout.partitions[partition]
             replicaCount += state.replicas.count
             byteCount += state.byteCount * Double(state.replicas.count)
+            for replica in state.replicas where !hasSpare {
+                hasSpare = layout.replicaCount(of: topic, on: layout.replicas[replica].broker) >= 2
+            }
         }
+        guard hasSpare else { return }
         let size = byteCount / Double(replicaCount)
         let topicShare = Double(replicaCount) / Double(layout.holders.count)
         for onlyFromFull in [true, false] {
@@ -103,8 +107,12 @@ struct Filling {
         _ layout: inout Layout, walk: (Int, Layout) -> SizeWalk, urge: (Int, Int, Int, Layout) -> Int?
     ) {
         var turns = receivers.map { (receiver: $0, walk: walk($0, layout)) }
-        func count(_ turn: Int) -> Int { layout.replicaCounts[turns[turn].receiver] }
-        while let turn = turns.indices.min(by: { count($0) < count($1) }) {
+        while !turns.isEmpty {
+            var turn = 0
+            for other in turns.indices
+            where layout.replicaCounts[turns[other].receiver] < layout.replicaCounts[turns[turn].receiver] {
+                turn = other
+            }
             let receiver = turns[turn].receiver
             let found = turns[turn].walk.next(layout) { partition in
                 donation(of: partition, to: receiver, layout) { urge(partition, $0, receiver, layout) }
@@ -120,11 +128,13 @@ struct Filling {
     /// The replica of a partition that should move to the receiver, if any.
     private func donation(of partition: Int, to receiver: Int, _ layout: Layout, urge: (Int) -> Int?) -> Int?
     {
-        guard layout.partitions[partition].isFree else { return nil }
+        guard layout.partitions[partition].isFree, !layout.holds(receiver, partition) else { return nil }
         var best: (replica: Int, rank: (Int, Int))?
         for replica in layout.partitions[partition].replicas {
             let donor = layout.replicas[replica].broker
-            guard hasMore(donor, than: receiver, layout), let urge = urge(donor) else { continue }
+            guard hasMore(donor, than: receiver, layout),
+                layout.keepsRackSpread(partition, moving: replica, to: receiver), let urge = urge(donor)
+            else { continue }
             let rank = (urge, layout.replicaCounts[donor])
             guard best.map({ rank > $0.rank }) ?? true,
                 layout.mayCopy(partition, replica, to: receiver, diskLimit: diskLimit),

@@ -14,7 +14,7 @@ struct Leveller {
 
     private var gauge: Gauge
     /// By bin.
-    private var items: [[Item]]
+    private var items: [ContiguousArray<Item>]
     private let isHigh: [Bool]
     private let isLow: [Bool]
     /// The members of the gauge, the lightest first.
@@ -30,7 +30,10 @@ struct Leveller {
         self.gauge = gauge
         self.items = items.enumerated().map { bin, items in
             let least = gauge[bin] / Double(max(items.count, 1)) * Self.leastShare
-            return items.filter { $0.weight > 0 && $0.weight >= least }.sorted { $0.weight > $1.weight }
+            // Sorted in place: the shared sort of arrays takes several times as long.
+            var worthy = ContiguousArray(items.lazy.filter { $0.weight > 0 && $0.weight >= least })
+            worthy.sort { $0.weight > $1.weight }
+            return worthy
         }
         isHigh = gauge.values.indices.map(gauge.isAboveBand)
         isLow = gauge.values.indices.map(gauge.isBelowBand)
@@ -41,7 +44,8 @@ struct Leveller {
     mutating func run(_ move: (Item, _ source: Int, _ target: Int) -> Bool) {
         for mayOvershoot in [false, true] {
             for source in ascending.reversed() {
-                items[source] = items[source].filter { !shed($0, from: source, mayOvershoot, move) }
+                items[source] = ContiguousArray(
+                    items[source].filter { !shed($0, from: source, mayOvershoot, move) })
             }
         }
     }

@@ -38,11 +38,12 @@ struct Gauge {
     func isBelowBand(_ bin: Int) -> Bool { values[bin] < mean - slack }
     var isBalanced: Bool { !members.contains { isAboveBand($0) || isBelowBand($0) } }
 
-    /// Whether a move for a goal of lower priority narrows the gap between its bins, or leaves both well
+    /// Whether a move for a goal of lower priority clearly narrows the gap between its bins, or leaves both well
     /// within the band.
     func allows(_ weight: Double, from source: Int, to target: Int) -> Bool {
         let (left, reached) = (values[source] - weight, values[target] + weight)
         let room = slack * Self.lentShare
-        return weight == 0 || reached <= values[source] || left >= mean - room && reached <= mean + room
+        return weight == 0 || reached <= values[source] - (slack - room)
+            || left >= mean - room && reached <= mean + room
     }
 }
