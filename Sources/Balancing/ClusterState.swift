@@ -34,7 +34,7 @@ public struct BrokerState: Sendable {
     /// The broker keeps its replicas, and gets no more.
     public var isCordoned = false
     public var drain: Drain?
-    /// The previous plan had the broker in `Plan.filling`.
+    /// The previous plan had the broker in `Plan.filling`, also if another controller made that plan.
     public var isFilling = false
     /// Whether sizes and traffic of its replicas are current. Moves for load need this of all brokers.
     public var hasLoadReport = true
@@ -52,7 +52,7 @@ public struct BrokerState: Sendable {
 public struct DirectoryState: Sendable {
     /// The size of the volume.
     public var totalByteCount: Int64
-    /// Free space beyond the broker's reserve.
+    /// Free space beyond the broker's reserve, as if moves between its directories were complete.
     public var freeByteCount: Int64
     /// False if the directory is cordoned, offline or in trouble.
     public var acceptsReplicas: Bool

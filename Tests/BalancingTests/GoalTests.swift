@@ -128,6 +128,14 @@ struct HealingTests {
         #expect(cluster.replicaCounts() == [0, 27, 27, 0, 27, 27])
     }
 
+    @Test func brokersThatVanishedLongApartAreRestored() {
+        var cluster = cluster()
+        cluster.stop(1, minutesAgo: 600)
+        cluster.stop(4, minutesAgo: 60)
+        cluster.settle()
+        #expect(cluster.replicaCounts() == [0, 27, 27, 0, 27, 27])
+    }
+
     @Test func theMostEndangeredPartitionsComeFirstAndLoseAllLostReplicasAtOnce() {
         var cluster = cluster(brokerCount: 12)
         for id: Int32 in [1, 2] { cluster.stop(id, minutesAgo: 60) }
@@ -163,6 +171,10 @@ struct HealingTests {
         cluster[broker: 4].isDemoted = true
         #expect(cluster.plan().moves.isEmpty)
         #expect(cluster.plan().blockers.map(\.cause) == [.demotedBroker(4), .noRack])
+        // A restart of the drained broker does not make its replicas urgent.
+        var restarting = cluster
+        restarting.stop(1, minutesAgo: 0)
+        #expect(restarting.plan().moves.isEmpty)
         // With both brokers of the rack drained, the operator has given it up.
         cluster[broker: 4].drain = .toAnyBroker
         cluster.settle()

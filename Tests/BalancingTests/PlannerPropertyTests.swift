@@ -132,10 +132,12 @@ struct PlannerPropertyTests {
         var cluster = ModelCluster(brokerCount: 3 + Int(seed % 4), seed: seed)
         for topic in 0..<5 { cluster.addTopic("topic-\(topic)", partitions: 24) }
         cluster.addBroker()
-        // A new controller knows placement and moves in flight, and nothing else.
+        // Each round is planned as a new controller would: from what the metadata hold, and often before the
+        // brokers have reported their load.
         cluster.settle(pace: 8) { cluster in
-            guard cluster.partitions.contains(where: { !$0.adding.isEmpty }) else { return }
-            for index in cluster.state.brokers.indices { cluster.state.brokers[index].isFilling = false }
+            for index in cluster.state.brokers.indices {
+                cluster.state.brokers[index].hasLoadReport = cluster.generator.chance(9, in: 10)
+            }
         }
         let counts = cluster.replicaCounts()
         #expect(counts.max()! - counts.last! <= 1, "\(counts)")

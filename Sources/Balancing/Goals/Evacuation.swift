@@ -86,7 +86,7 @@ struct Evacuation {
         }
         // Fewer racks are the last resort: for a replica that is gone anyway, or when an operator drains the
         // last broker of a rack.
-        if layout.brokers[source].isActive, open.contains(where: keepsRacks) {
+        if !layout.brokers[source].isLost, open.contains(where: keepsRacks) {
             let lacksSpace = open.contains { layout.brokers[$0].acceptsReplicas && keepsRacks($0) }
             return .blocked(lacksSpace ? .noSpace : .noRack)
         }

@@ -50,8 +50,6 @@ struct Filling {
     private static func needsReplicas(_ broker: Int, share: Double, _ layout: Layout) -> Bool {
         if layout.cluster.brokers[broker].isFilling { return true }
         let count = Double(layout.replicaCounts[broker])
-        // A new controller learns from the moves in flight what its predecessor has begun.
-        if layout.receiving.contains(broker), count + 1 <= share { return true }
         let rack = layout.holders.filter { layout.brokers[$0].rack == layout.brokers[broker].rack }
         let peerShare = rack.count > 1 ? mean(rack) { Double(layout.replicaCounts[$0]) } : share
         return count < max(peerShare * beginningShare, share * rackShare)
