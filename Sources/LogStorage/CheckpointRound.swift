@@ -14,7 +14,7 @@ internal import SystemIO
 /// - `writeFiles`, on any thread, replaces the checkpoint files.
 /// - `LogManager.finish`, on the lane, tells each log which of its offsets are now checkpointed.
 ///
-/// `LogManager.checkpoint` runs all steps at once. It is safe to abandon a round after any step.
+/// `LogManager.checkpoint` runs all steps at once. It is safe to `abandon` a round after any step.
 public final class CheckpointRound: @unchecked Sendable {
     // @unchecked: only the thread that runs the current step uses the round. The logs are accessed only on
     // the lane (thread) that owns them.
@@ -26,12 +26,21 @@ public final class CheckpointRound: @unchecked Sendable {
     /// The error of a log that could not be checkpointed; `LogManager.finish` throws it.
     fileprivate var refusal: LogError?
     private let directories: [OpenedDirectory]
+    /// The logs that cannot move to another lane until the round has ended.
+    private var usedLogs: [PartitionLog]
     /// The round's log directories, without those that have gone offline since it began.
     private var onlineDirectories: [OpenedDirectory] { directories.filter { $0.directory.failure == nil } }
 
     fileprivate init(_ parts: [CheckpointPart], _ directories: [OpenedDirectory]) {
         self.parts = parts
         self.directories = directories
+        usedLogs = parts.map(\.log)
+        for log in usedLogs { log.pendingStepCount += 1 }
+    }
+
+    /// Ends the round without its remaining steps. On the lane.
+    public func abandon() {
+        while let log = usedLogs.popLast() { log.pendingStepCount -= 1 }
     }
 
     /// Whether `syncLogs` has anything to do.
@@ -111,9 +120,12 @@ struct CheckpointPart {
 
 extension PartitionLog {
     /// Collects this log's recovery point and the files to sync before that point is checkpointed. Returns
-    /// nil if the log has never held a record, its directory is offline, or a truncation is unfinished.
+    /// nil if the log has never held a record, its directory is offline, a truncation is unfinished, or it is
+    /// leaving its lane.
     fileprivate func beginCheckpoint() -> CheckpointPart? {
-        guard directory.failure == nil, pendingCreation == nil, fileWork.holdCount == 0 else { return nil }
+        guard directory.failure == nil, pendingCreation == nil, fileWork.holdCount == 0, !isLeavingLane else {
+            return nil
+        }
         // Finish an interrupted truncation first, if the disk has space again.
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {
@@ -230,6 +242,7 @@ extension LogManager {
     /// Tells the logs that the checkpoint files are written. An error of one log does not stop the others;
     /// one of the errors is thrown at the end.
     public func finish(_ round: CheckpointRound) throws(LogError) {
+        defer { round.abandon() }
         for (part, point) in round.points where part.isCurrent {
             do { try part.log.noteCheckpointed(point) } catch { round.refusal = error }
         }
@@ -241,6 +254,7 @@ extension LogManager {
     /// stop the others; it is thrown at the end.
     public func checkpoint() throws(LogError) {
         let round = beginCheckpoint()
+        defer { round.abandon() }
         round.syncLogs()
         for part in round.parts where part.directory.failure == nil {
             try part.log.awaitRetirement(through: part.journalSequence)

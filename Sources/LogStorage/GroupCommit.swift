@@ -97,6 +97,23 @@ final class GroupCommit: AppendCompletionHandler {
         self.owner = owner
     }
 
+    /// Continues on another lane where `previous`, which was at rest and is abandoned, has stopped. A new
+    /// object, because after a failure the old lane's queue may still deliver completions to the old one.
+    init(after previous: GroupCommit, queue: any AppendQueue, wave: SyncWave) {
+        file = previous.file
+        segmentBaseOffset = previous.segmentBaseOffset
+        pendingPosition = previous.pendingPosition
+        queuedEndOffset = previous.queuedEndOffset
+        writtenEndOffset = previous.writtenEndOffset
+        progress = previous.progress
+        uncoveredByteCount = previous.uncoveredByteCount
+        failure = previous.failure
+        appendMethod = previous.appendMethod
+        owner = previous.owner
+        self.queue = queue
+        self.wave = wave
+    }
+
     /// Reserves array capacity at the first append instead of in `init`, because most logs are idle.
     private func reserveRoom() {
         pending.reserveCapacity(Self.flushSliceCount)
@@ -112,6 +129,12 @@ final class GroupCommit: AppendCompletionHandler {
     var hasFailed: Bool { failure != nil }
 
     var isIdle: Bool { pending.isEmpty && writeInFlight == nil && progress.isIdle }
+
+    /// Whether it is idle, and no flush is due that would start a sync.
+    var isAtRest: Bool { isIdle && !isFlushNoted }
+
+    /// For how long the oldest sync has been in flight, in nanoseconds; 0 without one.
+    var syncAge: UInt64 { progress.tickets.first.map { wave.now - $0.start } ?? 0 }
 
     /// Queues the record batches in `slice` after all earlier appends. Their offsets must already be
     /// assigned.

@@ -55,6 +55,11 @@ final class LogDeletions {
         schedule(in: log.directory)
     }
 
+    /// Whether a deleted log of `partition` may still have the partition's name.
+    func contains(_ partition: TopicPartition) -> Bool {
+        entries.contains { $0.rename.partition == partition }
+    }
+
     /// Repeats the renames that have failed for lack of disk space or file descriptors.
     func retry() { for entry in entries where !entry.hasJob { schedule(in: entry.log.directory) } }
 

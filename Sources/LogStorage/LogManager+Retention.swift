@@ -18,7 +18,7 @@ extension LogManager {
 
     @discardableResult
     private func applyRetention(to log: PartitionLog) -> Int {
-        guard log.directory.failure == nil, !log.isClosed else { return 0 }
+        guard log.directory.failure == nil, !log.isClosed, !log.isLeavingLane else { return 0 }
         guard !log.hasFileWork else {
             applyRetentionLater(to: log)
             return 0

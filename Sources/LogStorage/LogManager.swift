@@ -123,7 +123,7 @@ public final class LogManager: RecoveryPointKeeper {
         logCounts[log.directory.path, default: 0] += 1
     }
 
-    private func unregister(_ partition: TopicPartition) {
+    func unregister(_ partition: TopicPartition) {
         guard let log = logs.removeValue(forKey: partition) else { return }
         logCounts[log.directory.path, default: 0] -= 1
     }

@@ -52,7 +52,7 @@ extension PartitionLog {
         // last batch, so that state must not include batches that the truncation removes.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
-            cleaning.uncleanableReason == nil, copyInProgress == nil, !hasFileWork
+            cleaning.uncleanableReason == nil, copyInProgress == nil, !isLeavingLane, !hasFileWork
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0

@@ -50,7 +50,9 @@ extension PartitionLog {
     /// directory uses for such a step. The log may be closed by then.
     public func afterFileWork(_ step: @escaping () -> Void) {
         guard let worker = fileWork.worker else { return step() }
+        pendingStepCount += 1
         worker.later(in: directory) { [self] in
+            pendingStepCount -= 1
             if hasFileWork { afterFileWork(step) } else { step() }
         }
     }

@@ -52,7 +52,7 @@ public final class PartitionLog {
     /// Lowers the log's checkpointed offsets before a truncation.
     public weak var recoveryPointKeeper: (any RecoveryPointKeeper)?
 
-    let lane: LogLane
+    private(set) var lane: LogLane
     let place: LogPlace
     let logger: Logger
     var segments: SegmentList
@@ -103,6 +103,10 @@ public final class PartitionLog {
     var cleaning = CleaningState()
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.
     var copyInProgress: CopyInProgress?
+    /// Set while the log prepares for another lane. No checkpoint, retention or compaction begins meanwhile.
+    var isLeavingLane = false
+    /// The checkpoint rounds and the steps of `afterFileWork` that will use the log in a later turn.
+    var pendingStepCount = 0
     /// The offset below which compaction may have removed expired tombstones or transaction markers; see
     /// PartitionLog+Purging.swift.
     public internal(set) var purgedEndOffset: Offset
@@ -158,6 +162,13 @@ public final class PartitionLog {
 
     /// Forwards callbacks from `GroupCommit` to the log, because `init` cannot pass `self` to it.
     private let commitOwner: CommitOwner
+
+    /// Continues on another lane after `LogManager.detach`.
+    func enter(_ lane: LogLane) {
+        self.lane = lane
+        commit = GroupCommit(after: commit, queue: lane.queue, wave: lane.wave(of: directory))
+        isLeavingLane = false
+    }
 
     /// The offset that the next record will get (LEO).
     public var logEndOffset: Offset { commit.queuedEndOffset }

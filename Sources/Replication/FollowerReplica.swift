@@ -15,13 +15,13 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     /// What the fetcher remembers of this partition.
     var fetchState = FetchState()
     /// What the leader of this epoch has said last, to be followed once the records are written.
-    private var leaderOffsets: (highWatermark: Offset, logStart: Offset)?
+    var leaderOffsets: (highWatermark: Offset, logStart: Offset)?
     /// Of consumers.
     private var fetchWaiters = FetchWaiters()
     /// Set when another role begins.
     private var hasEnded = false
     /// Whether a leader may have heard where the log ends.
-    private var hasFetched = false
+    var hasFetched = false
     /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
     var hasStaleHighWatermark = false
     private lazy var observer = ObserverRelay(to: self)

@@ -16,14 +16,14 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// Where this broker's log ended when its leader epoch began.
     public private(set) var leaderEpochStartOffset: Offset
     /// Where it ended when this broker became the leader, which may be several epochs ago.
-    private let electionOffset: Offset
+    let electionOffset: Offset
     /// This broker.
     let nodeID: Int32
     let context: ReplicaContext
     /// All other replicas.
     var followers: [RemoteReplica] = []
     var inSync: InSyncReplicas
-    private var produceWaiters = (written: ProduceWaiters(), committed: ProduceWaiters())
+    var produceWaiters = (written: ProduceWaiters(), committed: ProduceWaiters())
     /// Fetches that wait for the high watermark, and those that wait for written records.
     private var fetchWaiters = (committed: FetchWaiters(), written: FetchWaiters())
     /// Up to where the latter have been told.
@@ -62,6 +62,22 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         updateFollowers()
         beginWatch()
         advanceHighWatermark()
+    }
+
+    /// Continues a leadership that began on another lane.
+    init(log: PartitionLog, _ state: LeadershipState, context: ReplicaContext) {
+        self.log = log
+        self.context = context
+        assignment = state.assignment
+        nodeID = state.nodeID
+        leaderEpochStartOffset = state.leaderEpochStartOffset
+        electionOffset = state.electionOffset
+        followers = state.followers
+        inSync = state.inSync
+        produceWaiters = state.produceWaiters
+        toldEndOffset = log.writtenEndOffset
+        toldStartOffset = log.logStartOffset
+        log.observer = observer
     }
 
     public var partition: TopicPartition { assignment.partition }

@@ -32,7 +32,8 @@ final class ReplicaContext {
     var inSyncChanges = InSyncChanges()
     var lostRecords = LostRecords()
     var tracksEligibleLeaders = false
-    private var lastNumber: UInt64 = 0
+    /// Of the last request.
+    var lastNumber: UInt64 = 0
 
     init(logger: Logger, throttles: ReplicationThrottles) {
         self.logger = logger

@@ -8,16 +8,16 @@ public import RecordFormat
 /// Time is handed in, as the duration since any start; what is to be sent is handed out (`takeEffects`).
 public final class ReplicaManager {
     public let logs: LogManager
-    private let context: ReplicaContext
+    let context: ReplicaContext
     private let newID: () -> UniqueID
-    private var replicas = PartitionTable<State>()
+    var replicas = PartitionTable<State>()
     /// Where requests found their replicas last, by the lowest bits of the partition's number.
     private var hints = [Int](repeating: 0, count: ReplicaManager.hintCount)
     private static let hintCount = 1 << 11
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
 
-    private enum State {
+    enum State {
         case leader(LeaderReplica)
         case follower(FollowerReplica)
         /// The log could not be made or opened. Boxed, so that a state is as cheap to copy as a reference.
@@ -33,7 +33,7 @@ public final class ReplicaManager {
     }
 
     /// What could not be done for want of room or descriptors, and is tried again.
-    private var postponed = PartitionTable<(assignment: PartitionAssignment, nodeID: Int32)>()
+    var postponed = PartitionTable<(assignment: PartitionAssignment, nodeID: Int32)>()
 
     /// - Parameters:
     ///   - throttles: shared by the lanes of the broker.

@@ -73,6 +73,11 @@ final class TransactionVerifier {
         unasked[question, default: []].append(append.partition)
     }
 
+    /// Whether records for the partition wait for a coordinator.
+    func isPending(_ partition: TopicPartition) -> Bool {
+        pending.keys.contains { $0.partition == partition }
+    }
+
     /// Sends the questions collected since the last call.
     func ask() {
         if unasked.isEmpty { return }

@@ -39,7 +39,7 @@ enum LogDirectoryHandlers {
                     topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
                 })
         }
-        context.broker.gatherFromAll { broker in
+        context.broker.gatherFromAllReplicas { broker in
             (
                 replicas: replicas(of: broker, wanted),
                 lost: broker.core.replicas.lostRecords.recentCounts(now: broker.core.monotonicTime)

@@ -21,7 +21,11 @@ final class BrokerLane: @unchecked Sendable {
     let core: LaneCore
     let index: Int
     unowned let siblings: BrokerLanes
-    let placement: PartitionPlacement
+    /// Where this lane sends the work for a partition.
+    var placement: PartitionPlacement
+    /// The partitions that are moving to other lanes; see BrokerLane+Moving.swift.
+    var outgoing: [TopicPartition: LaneMove] = [:]
+    var incoming = IncomingPartitions()
     let logLane: LogLane
     let controller: ControllerAccess
     /// Nil without an authorizer: every caller may do everything.
@@ -71,7 +75,7 @@ final class BrokerLane: @unchecked Sendable {
         self.core = core
         self.logLane = logLane
         self.siblings = siblings
-        placement = siblings.placement
+        placement = siblings.startPlacement
         index = core.lane.index
         controller = shared.controller
         accessPolicy = shared.accessPolicy
@@ -98,6 +102,7 @@ final class BrokerLane: @unchecked Sendable {
             awaitDisk(.logFiles(of: directory.path), work) { _ in then() }
         }
         mover.moved = { [unowned self] in reportDirectory(of: $0) }
+        mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
         // Clients may ask any lane for leaders.
         messenger.leaderLost = { [unowned siblings] id in
             for lane in siblings.all { lane.perform { $0.core.lostBrokers.noteLost(id) } }
@@ -155,6 +160,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Refuses requests that wait for replicas, and drops them: they hold the lane.
     func endReplicas() {
         core.replicas.close()
+        incoming = IncomingPartitions()
         fetchSessions.removeAll()
         core.coldReads.end()
         coldFetches.removeAll()
@@ -243,8 +249,23 @@ final class BrokerLane: @unchecked Sendable {
 
     // MARK: Partitions
 
-    private func owns(_ partition: TopicPartition) -> Bool {
-        siblings.placement.lane(of: partition) == index
+    /// The lane to which this one sends the work for a partition.
+    func owner(of partition: TopicPartition) -> BrokerLane { siblings.all[placement.lane(of: partition)] }
+
+    /// Whether this lane keeps the partition's replica, if the broker has one. During a move that is the old
+    /// lane until it hands the replica over.
+    func owns(_ partition: TopicPartition) -> Bool {
+        if outgoing[partition] != nil { return true }
+        return placement.lane(of: partition) == index && !incoming.contains(partition)
+    }
+
+    /// Has a replica that comes from another lane follow this lane's metadata.
+    func applyMetadata(to partition: TopicPartition) {
+        guard core.knows(partition), let topic = core.metadata.topics[partition.topic] else {
+            return applyRoleChange(core.replicas.remove(partition))
+        }
+        var settings: ReplicaSettings?
+        apply(topic, partition.partition, &settings)
     }
 
     private func remove(_ topic: String, _ partitionCount: Int) {

@@ -1,20 +1,21 @@
-internal import RecordFormat
 internal import Transport
 
-/// The lanes of a node, and the assignment of partitions to them.
+/// The lanes of a node.
 final class BrokerLanes: @unchecked Sendable {
     // @unchecked: `all` and `apis` are filled before the lanes run and do not change afterwards.
 
     private(set) var all: [BrokerLane] = []
     /// The APIs of the broker itself and of its services.
     private(set) var apis = APITable(listed: [])
-    let placement: PartitionPlacement
+    /// Where partitions are before any has moved. Each lane keeps its own copy up to date.
+    let startPlacement: PartitionPlacement
+    let transfers = ReplicaTransfers()
     let transportLanes: [Lane]
     let topicNumbers = TopicNumbers()
 
     init(_ lanes: [Lane]) {
         transportLanes = lanes
-        placement = PartitionPlacement(laneCount: lanes.count)
+        startPlacement = PartitionPlacement(laneCount: lanes.count)
         all.reserveCapacity(lanes.count)
     }
 
@@ -31,8 +32,6 @@ final class BrokerLanes: @unchecked Sendable {
 
     /// The lane of the controller and of everything else that a node has once.
     var first: BrokerLane { all[0] }
-
-    func owner(of partition: TopicPartition) -> BrokerLane { all[placement.lane(of: partition)] }
 
     /// Runs `body` on every lane, and returns when all have. Not from a lane.
     func performAndWait(_ body: @escaping @Sendable (BrokerLane) -> Void) {

@@ -53,6 +53,8 @@ final class ColdReads: @unchecked Sendable {
     private let hasEnded = Atomic(false)
     /// The loads that are queued or running.
     private var loadCount = 0
+    /// How many logs have moved to other lanes.
+    private var departureCount = 0
 
     /// From this number of loads on, nothing is read ahead: readers that wait come first.
     private static let readAheadLoadLimit = 4
@@ -72,17 +74,22 @@ final class ColdReads: @unchecked Sendable {
         pause.end()
     }
 
+    /// A log has moved to another lane, so the loads under way must not touch their segments again. A read
+    /// that has waited for one of them may need another.
+    func noteDeparture() { departureCount += 1 }
+
     /// Runs `read` on the thread of its log directory, or here if none is available, and calls `then` later
     /// on this lane.
     /// - Parameter isLookUp: it is not for a fetch, and does not queue behind those.
     func load(_ read: DiskRead, isLookUp: Bool = false, then: @escaping (DiskRead.Outcome) -> Void) {
         nonisolated(unsafe) let then = then
+        let departuresBefore = departureCount
         let report: @Sendable (DiskRead.Outcome) -> Void = { [self] outcome in
             // Refused if the lane has ended; then no reader is left.
             _ = lane.submit { [self] in
                 loadCount -= 1
                 if hasEnded.load(ordering: .relaxed) { return }
-                read.finish(outcome, access)
+                if departureCount == departuresBefore { read.finish(outcome, access) }
                 metrics.noteColdRead(byteCount: outcome.byteCount)
                 then(outcome)
             }
@@ -139,15 +146,19 @@ final class ColdReads: @unchecked Sendable {
 
     /// Calls `then` when the logs know the largest timestamps of their segments, which after a start are in
     /// the time indexes only.
-    func loadTimestamps(of logs: ArraySlice<PartitionLog>, then: @escaping () -> Void) {
-        let rest = logs.drop { (try? $0.requireTimestamps(access)) != nil }
-        guard let log = rest.first else { return then() }
-        let work = { (access: DiskAccess) throws(ReplicaError) in
-            do throws(LogError) { try log.requireTimestamps(access) } catch {
-                throw .log(log.partition, error)
+    func loadTimestamps(
+        of partitions: ArraySlice<TopicPartition>, in logs: LogManager, then: @escaping () -> Void
+    ) {
+        // Looked up each time, because a log may move to another lane during a load.
+        func require(_ partition: TopicPartition, _ access: DiskAccess) throws(ReplicaError) {
+            do throws(LogError) { try logs[partition]?.requireTimestamps(access) } catch {
+                throw .log(partition, error)
             }
         }
-        complete(work) { [self] _ in loadTimestamps(of: rest.dropFirst(), then: then) }
+        let rest = partitions.drop { (try? require($0, access)) != nil }
+        guard let partition = rest.first else { return then() }
+        let work = { (access: DiskAccess) throws(ReplicaError) in try require(partition, access) }
+        complete(work) { [self] _ in loadTimestamps(of: rest.dropFirst(), in: logs, then: then) }
     }
 }
 
@@ -176,7 +187,7 @@ extension BrokerLane {
                 }
                 let part = parts[next]
                 complete(
-                    on: siblings.owner(of: partition(part)), failed,
+                    at: partition(part), failed,
                     { owner, access throws(ReplicaError) in try work(owner, part, access) }
                 ) {
                     answers[next] = .some($0)
@@ -187,23 +198,25 @@ extension BrokerLane {
         }
     }
 
-    /// Has `owner` complete `work`, and calls `then` on this lane.
+    /// Has the lane of `partition` complete `work`, and calls `then` on this lane.
     private func complete<Answer: Sendable>(
-        on owner: BrokerLane, _ failed: @escaping @Sendable (ReplicaError?) -> Answer,
+        at partition: TopicPartition, _ failed: @escaping @Sendable (ReplicaError?) -> Answer,
         _ work: @escaping @Sendable (BrokerLane, DiskAccess) throws(ReplicaError) -> Answer,
         then: @escaping (Answer) -> Void
     ) {
         nonisolated(unsafe) let then = then
-        let home = core.lane
+        let (home, owner) = (core.lane, self.owner(of: partition))
         let isSent = owner.core.lane.submit {
-            owner.core.coldReads.complete({ access throws(ReplicaError) in try work(owner, access) }) {
-                result in
-                let answer: Answer
-                switch result {
-                case .success(let value): answer = value
-                case .failure(let error): answer = failed(error)
+            owner.afterArrival(of: CollectionOfOne(partition), for: .read) {
+                owner.core.coldReads.complete({ access throws(ReplicaError) in try work(owner, access) }) {
+                    result in
+                    let answer: Answer
+                    switch result {
+                    case .success(let value): answer = value
+                    case .failure(let error): answer = failed(error)
+                    }
+                    _ = home.submit { then(answer) }
                 }
-                _ = home.submit { then(answer) }
             }
         }
         if !isSent { _ = home.submit { then(failed(nil)) } }

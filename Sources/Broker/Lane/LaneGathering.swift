@@ -4,7 +4,7 @@ internal import Transport
 /// Questions that several lanes answer at once. Their answers are collected on the lane that asked.
 extension BrokerLane {
     /// Calls `work` for each part on the lane that owns its partition, then `done` here, with the answers in
-    /// the order of the parts. If this lane owns all partitions, that happens before this function returns.
+    /// the order of the parts. If this lane has all partitions, that happens before this function returns.
     ///
     /// - Parameters:
     ///   - partition: the partition of a part; nil leaves the part to this lane.
@@ -14,15 +14,22 @@ extension BrokerLane {
         work: @escaping @Sendable (BrokerLane, Part) -> Answer, done: @escaping ([Answer]) -> Void
     ) {
         var byLane = [[Int]](repeating: [], count: siblings.all.count)
-        for (number, part) in parts.enumerated() {
-            byLane[partition(part).map { siblings.placement.lane(of: $0) } ?? index].append(number)
+        let partitions = parts.map(partition)
+        for (number, partition) in partitions.enumerated() {
+            byLane[partition.map { placement.lane(of: $0) } ?? index].append(number)
         }
         let gathering = Gathering(count: parts.count, lost: lost, done)
         for (owner, numbers) in zip(siblings.all, byLane) where owner !== self && !numbers.isEmpty {
             let wanted = numbers.map { parts[$0] }
-            gather(from: owner, gathering, numbers) { owner in wanted.map { work(owner, $0) } }
+            gather(from: owner, awaiting: numbers.compactMap { partitions[$0] }, gathering, numbers) {
+                owner in
+                wanted.map { work(owner, $0) }
+            }
         }
-        gathering.recordAnswers(byLane[index].map { work(self, parts[$0]) }, for: byLane[index])
+        let own = byLane[index]
+        afterArrival(of: own.compactMap { partitions[$0] }, for: .read) { [self] in
+            gathering.recordAnswers(own.map { work(self, parts[$0]) }, for: own)
+        }
     }
 
     /// Calls `work` on every lane, then `done` here with the answers.
@@ -33,21 +40,37 @@ extension BrokerLane {
             done($0.compactMap { $0 })
         }
         for other in siblings.all where other !== self {
-            gather(from: other, gathering, [other.index]) { [work($0)] }
+            gather(from: other, awaiting: [], gathering, [other.index]) { [work($0)] }
         }
         gathering.recordAnswers([work(self)], for: [index])
     }
 
+    /// As `gatherFromAll`, for work that lists or counts replicas and changes nothing. It is repeated if a
+    /// replica has changed lanes meanwhile, which two lanes or none might have reported.
+    func gatherFromAllReplicas<Answer: Sendable>(
+        attemptsLeft: Int = ReplicaTransfers.attemptLimit, work: @escaping @Sendable (BrokerLane) -> Answer,
+        done: @escaping ([Answer]) -> Void
+    ) {
+        let mark = siblings.transfers.endedCount
+        gatherFromAll(work: work) { [self] answers in
+            if siblings.transfers.begunCount == mark || attemptsLeft <= 1 { return done(answers) }
+            gatherFromAllReplicas(attemptsLeft: attemptsLeft - 1, work: work, done: done)
+        }
+    }
+
     private func gather<Answer: Sendable>(
-        from owner: BrokerLane, _ gathering: Gathering<Answer>, _ numbers: [Int],
+        from owner: BrokerLane, awaiting partitions: [TopicPartition], _ gathering: Gathering<Answer>,
+        _ numbers: [Int],
         _ work: @escaping @Sendable (BrokerLane) -> [Answer]
     ) {
         gathering.pendingCount += 1
         let lane = core.lane
         let isSent = owner.core.lane.submit(from: lane) {
-            let answers = work(owner)
-            // Refused if the asking lane has ended; then no answer is needed.
-            _ = lane.submit(from: owner.core.lane) { gathering.recordAnswers(answers, for: numbers) }
+            owner.afterArrival(of: partitions, for: .read) {
+                let answers = work(owner)
+                // Refused if the asking lane has ended; then no answer is needed.
+                _ = lane.submit(from: owner.core.lane) { gathering.recordAnswers(answers, for: numbers) }
+            }
         }
         if !isSent { gathering.pendingCount -= 1 }
     }

@@ -1,5 +1,6 @@
 internal import Base
 internal import LogStorage
+internal import RecordFormat
 internal import Settings
 internal import SystemIO
 internal import Transport
@@ -62,7 +63,9 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     func timerFired(_ tag: UInt64) {
         guard let duty = Duty(rawValue: tag) else { return }
         switch duty {
-        case .retention: core.coldReads.loadTimestamps(of: Array(core.logs.all)[...]) { [self] in maintain() }
+        case .retention:
+            let partitions = core.logs.all.map(\.partition)
+            core.coldReads.loadTimestamps(of: partitions[...], in: core.logs) { [self] in maintain() }
         case .checkpoint: checkpoint()
         case .compaction:
             core.compact()
@@ -107,6 +110,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
                 if let failure = failure.withLock({ $0 }) { throw failure }
                 try core.logs.finish(round)
             } catch {
+                round.abandon()
                 core.logger.log(.error, "checkpoint failed", [LogField("reason", error)])
             }
         }

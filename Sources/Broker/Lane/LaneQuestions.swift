@@ -14,12 +14,16 @@ extension BrokerLane {
         work: @escaping @Sendable (BrokerLane, @escaping (Answer) -> Void) -> Void,
         done: @escaping (Answer) -> Void
     ) {
-        let owner = siblings.owner(of: partition)
-        if owner === self { return work(self, done) }
+        let owner = self.owner(of: partition)
+        if owner === self {
+            return afterArrival(of: CollectionOfOne(partition), for: .write) { work(owner, done) }
+        }
         let lane = core.lane
         let returned = ReturnedAnswer(done)
         let isSent = owner.core.lane.submit {
-            work(owner) { answer in _ = lane.submit { returned.done(answer) } }
+            owner.afterArrival(of: CollectionOfOne(partition), for: .write) {
+                work(owner) { answer in _ = lane.submit { returned.done(answer) } }
+            }
         }
         if !isSent { done(lost()) }
     }

@@ -247,7 +247,7 @@ final class NodeAssembly: @unchecked Sendable {
     ) {
         guard let host = controller.host else { return }
         let current = host.currentMetadata
-        let logs = Dictionary(grouping: recovered) { lanes.placement.lane(of: $0.opening.partition) }
+        let logs = Dictionary(grouping: recovered) { lanes.startPlacement.lane(of: $0.opening.partition) }
         for lane in lanes.all {
             lane.perform { [self] lane in
                 for log in logs[lane.index] ?? [] { lane.adopt(log) }
@@ -268,7 +268,7 @@ final class NodeAssembly: @unchecked Sendable {
 
     /// Continues moves between log directories that the last stop interrupted.
     private func resumeMoves(on lane: BrokerLane) {
-        for move in store.interruptedMoves where lanes.owner(of: move.partition) === lane {
+        for move in store.interruptedMoves where lane.owns(move.partition) {
             _ = lane.mover.move(move.partition, to: move.targetPath)
         }
     }

@@ -45,7 +45,7 @@ extension BrokerLanes {
             let isSent = first.perform { first in
                 let controller = first.controller.host?.status
                 let directories = first.core.logs.store.status
-                first.gatherFromAll { lane in
+                first.gatherFromAllReplicas { lane in
                     LaneStatus(lane.core)
                 } done: { lanes in
                     done(

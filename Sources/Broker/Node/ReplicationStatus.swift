@@ -54,7 +54,7 @@ extension BrokerLanes {
             let isSent = first.perform { first in
                 var status = ReplicationStatus()
                 first.core.countPartitions(ofTopic: topic, into: &status)
-                first.gatherFromAll { [hasFollowers = status.hasFollowers] lane in
+                first.gatherFromAllReplicas { [hasFollowers = status.hasFollowers] lane in
                     lane.core.replicas.status(
                         ofTopic: topic, hasFollowers: hasFollowers, now: lane.core.monotonicTime)
                 } done: { answers in

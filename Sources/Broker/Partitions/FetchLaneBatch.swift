@@ -68,7 +68,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     private var operation: FetchOperation?
     private var fetch = Fetch()
     /// Empty between fetches; keeps its memory.
-    private var items: [FetchItem] = []
+    private(set) var items: [FetchItem] = []
     /// The number under which the first item waits at its partition. Partitions keep the waiters of answered
     /// fetches for a while, so numbers continue from fetch to fetch: all lower ones are finished.
     private let firstPart = Atomic(0)
@@ -98,6 +98,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     func read(mayWait: Bool) {
         fetch.mayWait = mayWait
         if owner === home {
+            if !owner.incoming.isEmpty && awaitsArrival() { return }
             readAll()
             return report()
         }
@@ -126,8 +127,18 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     // MARK: On the owner's lane
 
     private func readOnOwner() {
+        if !owner.incoming.isEmpty && awaitsArrival() { return }
         owner.quotas.count(for: operation?.context.caller, readAll)
         _ = home.core.lane.submit(from: owner.core.lane, mayVisit: true) { [self] in report() }
+    }
+
+    /// Puts the read off if one of the partitions is on its way to the owner's lane.
+    private func awaitsArrival() -> Bool {
+        guard let item = items.first(where: { owner.incoming.holds(.read, of: $0.topicPartition) }) else {
+            return false
+        }
+        owner.incoming.hold(.read, of: item.topicPartition) { [self] in readOnOwner() }
+        return true
     }
 
     private func readAll() {

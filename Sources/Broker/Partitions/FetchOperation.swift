@@ -29,6 +29,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         var pendingBatchCount = 0
         /// What the lanes have found in the current or last read.
         var yield = FetchYield()
+        /// `PartitionPlacement.version` when the items were given to their lanes.
+        var placementVersion = 0
     }
 
     /// The approximate size of the object without its lists.
@@ -64,7 +66,8 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         current = context
         fetch = Fetch(
             session: session, options: options, state: .preparing,
-            deadline: wait > 0 ? .ahead(broker.core.lane.moment(afterMilliseconds: wait)) : .passed)
+            deadline: wait > 0 ? .ahead(broker.core.lane.moment(afterMilliseconds: wait)) : .passed,
+            placementVersion: broker.placement.version)
     }
 
     /// - Parameter readable: see `FetchOptions.readable`.
@@ -76,7 +79,12 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
             item.answer.error = part.topic.isEmpty ? .unknownTopicID : .topicAuthorizationFailed
             return endWaitTime()
         }
-        let lane = broker.placement.lane(of: part.topicPartition)
+        addToBatch(item)
+    }
+
+    @inline(__always)
+    private func addToBatch(_ item: FetchItem) {
+        let lane = broker.placement.lane(of: item.topicPartition)
         for batch in batches where batch.laneIndex == lane { return batch.add(item) }
         let batch =
             broker.memory.fetchGroups[lane].popLast()
@@ -162,6 +170,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     // MARK: Reading
 
     private func read(isFirst: Bool) {
+        if fetch.placementVersion != broker.placement.version { regroup() }
         if !isFirst { addActiveSessionParts() }
         let mayWait = fetch.deadline.isAhead || mayBecomeIdle
         // One more than there are lanes, so that the read cannot finish inside the loops.
@@ -171,6 +180,14 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
         for batch in batches where batch.laneIndex != broker.index { batch.read(mayWait: mayWait) }
         for batch in batches where batch.laneIndex == broker.index { batch.read(mayWait: mayWait) }
         finishReading(FetchYield())
+    }
+
+    /// A partition has moved to another lane since the last read, so the items are handed out again.
+    private func regroup() {
+        fetch.placementVersion = broker.placement.version
+        let grouped = batches.flatMap(\.items)
+        while let batch = batches.popLast() { batch.retire() }
+        for item in grouped { addToBatch(item) }
     }
 
     /// A lane has read its partitions.

@@ -92,6 +92,11 @@ final class Handover {
         held[partition, default: []].append(resume)
     }
 
+    /// Whether records for the partition may be waiting here, or on their way to its new leader.
+    func hasRecords(of partition: TopicPartition) -> Bool {
+        held[partition] != nil || forwardedCount > 0 && routes[partition] != nil
+    }
+
     /// The partition is not led here any more.
     func release(_ partition: TopicPartition) {
         for resume in held.removeValue(forKey: partition) ?? [] { resume() }

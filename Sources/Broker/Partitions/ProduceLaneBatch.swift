@@ -121,7 +121,12 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     }
 
     private func append(_ index: Int) {
-        if owner.handover.isActive && owner.handover.isHeld(parts[index].partition) { return hold(index) }
+        if !owner.incoming.isEmpty && owner.incoming.holds(.write, of: parts[index].partition) {
+            return owner.incoming.hold(.write, of: parts[index].partition, postpone(index))
+        }
+        if owner.handover.isActive && owner.handover.isHeld(parts[index].partition) {
+            return owner.handover.hold(parts[index].partition, postpone(index))
+        }
         // The part gives up its reference: the log keeps the buffer for as long as it needs it.
         let records = parts[index].takeRecords()
         do throws(ReplicaError) {
@@ -173,12 +178,14 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
         }
     }
 
-    // MARK: Handover to other brokers
+    // MARK: Partitions that move to this lane, or to other brokers
 
-    private func hold(_ index: Int) {
+    /// - Returns: what appends the part later.
+    private func postpone(_ index: Int) -> () -> Void {
         produce.waitingCount += 1
-        owner.handover.hold(parts[index].partition) { [self] in
+        return { [self] in
             if !produce.isCancelled { append(index) }
+            verifier.ask()
             finishOne()
         }
     }

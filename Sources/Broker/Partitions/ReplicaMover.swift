@@ -17,6 +17,8 @@ final class ReplicaMover: @unchecked Sendable {
     private let copier: ReplicaCopier
     /// Called when the log of a partition is in use in its new directory.
     var moved: (TopicPartition) -> Void = { _ in }
+    /// Whether a partition is about to be handed to another lane.
+    var isLeavingLane: (TopicPartition) -> Bool = { _ in false }
     /// At most one for each log directory.
     private var sources: [Source] = []
 
@@ -46,7 +48,7 @@ final class ReplicaMover: @unchecked Sendable {
         guard let target = store.directories.first(where: { $0.directory.path == path }),
             target.directory.failure == nil
         else { return .kafkaStorageError }
-        guard let log = core.logs[partition] else { return .replicaNotAvailable }
+        guard let log = core.logs[partition], !isLeavingLane(partition) else { return .replicaNotAvailable }
         // Where the move in progress is given up, the next one begins.
         defer { beginNext() }
         if log.directory === target.directory {

@@ -53,6 +53,8 @@ private final class LeaderAppend: ProduceWaiter {
     private let reply: LeaderClient.Reply
     private var baseOffset = Offset.zero
     private var timeout: (lane: Lane, timer: TimerID)?
+    /// A wait that has moved to another lane with its partition cannot be cancelled, and ends a second time.
+    private var isFinished = false
 
     init(_ reply: @escaping LeaderClient.Reply) { self.reply = reply }
 
@@ -87,6 +89,8 @@ private final class LeaderAppend: ProduceWaiter {
     func appendFinished(part: Int, error: ReplicaError?) { finish(error.map(ErrorMapping.code) ?? .none) }
 
     private func finish(_ code: ErrorCode) {
+        if isFinished { return }
+        isFinished = true
         if let timeout = timeout.take() { timeout.lane.cancel(timeout.timer) }
         reply(code, baseOffset)
     }

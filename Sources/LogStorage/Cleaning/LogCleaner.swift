@@ -30,8 +30,8 @@ public final class LogCleaner: Sendable {
         /// The cancellation flags of the rounds that workers are running, so that `stop` can cancel them.
         var running: [CleaningCancellation] = []
         var outcomes: [Int: Outcome] = [:]
-        /// The lanes that have an unfinished compaction round.
-        var busyLanes: Set<Int> = []
+        /// The lanes that have an unfinished compaction round, with its partition.
+        var busyLanes: [Int: TopicPartition] = [:]
         /// For each lane (thread), the time of its next search for a log to compact, in monotonic
         /// nanoseconds.
         var nextLook: [Int: UInt64] = [:]
@@ -91,8 +91,13 @@ public final class LogCleaner: Sendable {
         let now = timeSource.monotonicNanoseconds()
         return state.withLock { state in
             if state.outcomes[lane] != nil { return true }
-            return !state.isStopped && !state.busyLanes.contains(lane) && state.nextLook[lane] ?? 0 <= now
+            return !state.isStopped && state.busyLanes[lane] == nil && state.nextLook[lane] ?? 0 <= now
         }
+    }
+
+    /// Whether a round, even a cancelled one, may still write or remove files of the partition.
+    func isBusy(with partition: TopicPartition) -> Bool {
+        state.withLock { $0.busyLanes.values.contains(partition) }
     }
 
     /// Postpones the lane's next search for a log to compact by `log.cleaner.backoff.ms`. A lane (thread)
@@ -121,7 +126,7 @@ public final class LogCleaner: Sendable {
         }
         let now = timeSource.monotonicNanoseconds()
         let isFree = state.withLock { state in
-            !state.isStopped && !state.busyLanes.contains(lane) && state.nextLook[lane] ?? 0 <= now
+            !state.isStopped && state.busyLanes[lane] == nil && state.nextLook[lane] ?? 0 <= now
         }
         guard isFree else { return false }
         guard let round = planDirtiest(of: logs) else {
@@ -137,7 +142,7 @@ public final class LogCleaner: Sendable {
         }
         let isTaken = state.withLock { state in
             guard !state.isStopped else { return false }
-            state.busyLanes.insert(lane)
+            state.busyLanes[lane] = round.plan.partition
             state.heldLanes.remove(lane)
             state.waiting.append(Offer(round: round, lane: lane))
             return true
@@ -250,7 +255,7 @@ public final class LogCleaner: Sendable {
 
     private func release(_ lane: Int) {
         state.withLock { state in
-            state.busyLanes.remove(lane)
+            state.busyLanes[lane] = nil
             state.nextLook[lane] = 0
         }
     }

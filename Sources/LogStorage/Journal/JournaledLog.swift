@@ -29,6 +29,8 @@ final class JournaledLog {
     /// The value of `endOffset` when the running checkpoint began.
     private var checkpointOffset = Offset.zero
     private var isRevoking = false
+    /// Set while the log prepares for another lane: it gets no more entries, and syncs its segment instead.
+    var isSuspended = false
     /// The log's bytes in the frame `lastSequence`.
     private var frameByteCount = 0
     /// The bytes of entries since the last sync of the segment began.
@@ -50,7 +52,7 @@ final class JournaledLog {
         _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, mayDelay: Bool
     ) -> Bool {
         let journal = self.journal
-        guard journal.isOpen, !isBulk, !isRevoking else { return false }
+        guard journal.isOpen, !isBulk, !isRevoking, !isSuspended else { return false }
         let byteCount = stagedByteCount(journal) + extent.byteCount
         guard byteCount <= journal.options.bulkByteCount,
             journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
@@ -111,7 +113,7 @@ final class JournaledLog {
     // MARK: Revocation
 
     /// Takes the next step to make the log independent of the journal, as a truncation needs: syncs the
-    /// segment, then voids the entries. The log must get no appends meanwhile.
+    /// segment, then voids the entries. The log must get no appends meanwhile, unless it `isSuspended`.
     /// - Returns: true when no replay will touch the log any more; until then, call it again.
     func leave() -> Bool {
         if isRevoking { return false }
