@@ -51,6 +51,16 @@ final class JournalFixture {
         return logs[logs.count - 1]
     }
 
+    /// Another lane of the same process.
+    func addLane() throws -> LogManager {
+        guard let fileSystem = manager.store.directories[0].directory.fileSystem as? SimulatedFileSystem
+        else { throw LogError.closed(path: "/data") }
+        let queue = SimulatedAppendQueue(fileSystem, seed: 2)
+        return LogManager(
+            store: manager.store, lane: LogLane(queue: queue, timeSource: disk.clock, journalOptions: options)
+        )
+    }
+
     func append(_ text: String, to log: PartitionLog) throws { try append(Array(text.utf8), to: log) }
 
     func append(_ value: [UInt8], to log: PartitionLog) throws {

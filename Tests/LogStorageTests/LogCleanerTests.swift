@@ -79,6 +79,18 @@ final class LogCleanerTests {
         try fixture.fileSystem.contents(ofDirectory: log.path).map(\.name)
     }
 
+    @Test(
+        "a cancelled round keeps its partition busy until it has ended; a log that leaves its lane gets none")
+    func leavingLane() throws {
+        let log = try addLog("t", dirty: 50)
+        cleaner.maintain(logs, lane: 0)
+        log.isLeavingLane = true
+        log.cancelCleaning()
+        #expect(cleaner.isBusy(with: log.partition))
+        run()
+        #expect(!cleaner.isBusy(with: log.partition) && log.firstDirtyOffset == .zero)
+    }
+
     @Test("asks for a checkpoint where a log waits for that only, and begins a second later")
     func checkpoint() throws {
         let log = try addLog("t", dirty: 0)

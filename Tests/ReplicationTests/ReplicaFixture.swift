@@ -69,6 +69,12 @@ final class ReplicaFixture {
         if let log = manager.logs[partition], log.logEndOffset == .zero { try log.syncNow() }
     }
 
+    /// Another lane of the same broker. Both use one queue, so `settle` completes the requests of both.
+    func addLane() -> ReplicaManager {
+        let logs = LogManager(store: store, lane: LogLane(queue: queue, timeSource: clock))
+        return ReplicaManager(logs: logs, logger: .silent) { UniqueID(high: 9, low: 9) }
+    }
+
     /// Lets everything that is in flight come to its end.
     func settle() {
         lane.flush()

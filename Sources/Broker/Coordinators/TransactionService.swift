@@ -41,6 +41,8 @@ final class TransactionService: LaneService {
 
     func roleChanged(_ change: RoleChange) { shards.roleChanged(change) }
 
+    func holdsRecords(of partition: TopicPartition) -> Bool { verifier.isPending(partition) }
+
     func end() { shards.end() }
 }
 

@@ -77,7 +77,7 @@ extension BrokerLane {
 
     /// Whether records have reached this lane and are not appended yet.
     private func holdsRecords(of partition: TopicPartition) -> Bool {
-        service(TransactionService.self).verifier.isPending(partition) || handover.hasRecords(of: partition)
+        handover.hasRecords(of: partition) || services.contains { $0.holdsRecords(of: partition) }
     }
 
     private func noteRerouted(_ partition: TopicPartition) {
@@ -106,7 +106,7 @@ extension BrokerLane {
     // MARK: On the new lane
 
     /// Begins to hold the work for a partition, and has all lanes send it here.
-    private func expect(_ partition: TopicPartition, from source: BrokerLane) {
+    func expect(_ partition: TopicPartition, from source: BrokerLane) {
         let timers = IncomingPartitions.Use.allCases.map { use in
             core.lane.schedule(afterMilliseconds: use.holdMilliseconds) { [weak self] in
                 for work in self?.incoming.stopHolding(use, of: partition) ?? [] { work() }

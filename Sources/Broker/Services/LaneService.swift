@@ -1,4 +1,5 @@
 internal import ClusterMetadata
+internal import RecordFormat
 internal import Replication
 
 /// A feature that a node hosts beside the data path, such as consumer groups or leases.
@@ -35,6 +36,10 @@ protocol LaneService: AnyObject {
     /// A replica of this lane was assigned a role, which may be the one that it had.
     func roleChanged(_ change: RoleChange)
 
+    /// Whether the service keeps records that it will append to a partition of this lane. The partition does
+    /// not move to another lane meanwhile.
+    func holdsRecords(of partition: TopicPartition) -> Bool
+
     /// The node stops: answers the requests that wait, so that their connections can close.
     ///
     /// Called again when the lane ends, for requests that have arrived since. A node that stops early calls
@@ -51,6 +56,7 @@ extension LaneService {
     func settingsChanged() {}
     func metadataChanged(_ delta: MetadataDelta) {}
     func roleChanged(_ change: RoleChange) {}
+    func holdsRecords(of partition: TopicPartition) -> Bool { false }
     func end() {}
     var threads: (any ServiceThreads)? { nil }
 }

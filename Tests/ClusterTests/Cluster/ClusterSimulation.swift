@@ -16,6 +16,8 @@ final class ClusterSimulation {
     let bug: PlantedBug?
     /// Changes a node after each of its turns, to plant a bug that is not in messages.
     var plantInNode: (SimulatedNode) -> Void = { _ in }
+    /// Changes a log that is about to move to another lane, to plant a bug.
+    var plantInLaneMove: (PartitionLog) -> Void = { _ in }
     /// What each node hosts.
     var services = NodeAssembly.services
     var random: SeededGenerator
@@ -57,7 +59,10 @@ final class ClusterSimulation {
         self.bug = bug
         random = SeededGenerator(seed: seed)
         trace = SimulationTrace(clock)
-        let laneCount = random.chance(1, in: 4) ? 2 : 1
+        let hasSeveral = random.chance(1, in: faults == nil ? 3 : 4) || faults?.contains(.moveLane) == true
+        // With three, a partition can move between two lanes that both get their metadata from the first.
+        let hasThree = seed % 2 == 0 && faults?.contains(.moveLane) != false
+        let laneCount = hasSeveral ? hasThree ? 3 : 2 : 1
         for id in 1...(random.chance(1, in: 3) ? 4 : 3) as ClosedRange<Int32> {
             servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
         }
@@ -165,6 +170,7 @@ final class ClusterSimulation {
             try OffsetCommitter(111, self), try StableOffsetReader(112, self),
         ]
         clients += try planner.makeKeyWriters()
+        if planner.faults == [.moveLane] { clients.append(try PipelinedProducer(122, self)) }
         for client in clients { client.process.run { client.start() } }
         schedule(after: 1000 * Self.millisecond) { [self] in planner.begin() }
     }
@@ -332,7 +338,7 @@ final class ClusterSimulation {
             notePartitions()
         }
         if let problem = node.checkDirectories() { fail(problem) }
-        guard node.isServing, !node.process.hasLostPower() else { return }
+        guard node.isServing, !node.process.hasLostPower(), !node.lanes.isTransferring else { return }
         plantClaims(node)
         plantInNode(node)
         checker.look(at: node)

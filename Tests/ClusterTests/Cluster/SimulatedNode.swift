@@ -49,6 +49,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         let paths = simulation.planner.directoryPaths
         let configuration = try BrokerConfiguration(values, directoryPaths: paths, coreCount: 1)
         let fileSystem = server.disk.mount()
+        if let problem = server.checkJournals(fileSystem) { simulation.fail(problem) }
         process = try LaneProcess(
             server.id, server.address, simulation, clock: clock, laneCount: server.laneCount)
         let queues = process.lanes.map { _ in

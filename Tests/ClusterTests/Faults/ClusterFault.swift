@@ -39,6 +39,7 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case deleteKeys = "keys are deleted while a node is away for longer than tombstones are kept"
     case deleteTopic = "a topic is deleted and created again while it is compacted"
     case moveLog = "logs move between log directories"
+    case moveLane = "partitions move between lanes"
 
     var testDescription: String { rawValue }
 }

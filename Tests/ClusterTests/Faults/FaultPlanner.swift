@@ -39,10 +39,15 @@ final class FaultPlanner {
     // MARK: One after the other
 
     func begin() {
+        if faults.contains(.moveLane) { moveLanesOften() }
+        planNext()
+    }
+
+    private func planNext() {
         simulation.schedule(after: draw(milliseconds: 2 * intervalMilliseconds)) { [self] in
             if simulation.isCalm { return }
             if let fault = faults.randomElement(using: &simulation.random) { carryOut(fault) }
-            begin()
+            planNext()
         }
     }
 
@@ -77,6 +82,8 @@ final class FaultPlanner {
         case .deleteKeys: keepAway(server)
         case .deleteTopic: deleteScratchTopic()
         case .moveLog: moveLog(of: server)
+        // See `moveLanesOften`.
+        case .moveLane: return
         }
     }
 

@@ -1,0 +1,55 @@
+import SimulationSeeds
+import Testing
+
+@testable import LogStorage
+
+@Suite("Moves between lanes in whole nodes")
+struct LaneMoveSimulationTests {
+    private func run(_ seed: UInt64, _ faults: [ClusterFault]) throws -> [String] {
+        let simulation = try ClusterSimulation(seed: seed, faults: faults)
+        let failure = simulation.run(faultMilliseconds: 2000)
+        let lines = simulation.trace.all
+        #expect(failure == nil, "seed \(seed):\n\(lines.suffix(80).joined(separator: "\n"))")
+        return lines
+    }
+
+    private func countMoves(_ lines: [String]) -> Int {
+        lines.count { $0.contains("partition moved to another lane") }
+    }
+
+    @Test("moves alone change no leader and no in-sync replicas")
+    func quiet() throws {
+        for seed in Seeds.range(1, cost: 10) {
+            let lines = try run(seed, [.moveLane])
+            #expect(countMoves(lines) > 10, "seed \(seed)")
+            // The trace has a line for each decision about a partition, and the first one is its creation.
+            #expect(lines.count { $0.contains("events-") && $0.contains(": leader ") } == 3, "seed \(seed)")
+        }
+    }
+
+    @Test(
+        "moves lose nothing together with other faults",
+        arguments: [
+            [ClusterFault.kill, .losePower, .loseAllPower, .crashInChange, .stop],
+            [.moveLeader, .moveReplica, .moveLog, .deleteTopic, .deleteRecords, .compact],
+            [.slowDisk, .fullDisk, .failSync, .pause, .isolate],
+        ])
+    func mixed(_ faults: [ClusterFault]) throws {
+        for seed in Seeds.range(1, cost: 10) { _ = try run(seed, faults + [.moveLane]) }
+    }
+
+    @Test("a log that moves without leaving the journal of its lane is found")
+    func skipsJournal() throws {
+        let faults: [ClusterFault] = [.moveLane, .losePower]
+        for seed in 1...10 as ClosedRange<UInt64> {
+            let simulation = try ClusterSimulation(seed: seed, faults: faults)
+            // The log then finds nothing to sync or revoke.
+            simulation.plantInLaneMove = { if $0.commit.isIdle { $0.commit.journaled?.forgetEntries() } }
+            guard let failure = simulation.run(faultMilliseconds: 2000) else { continue }
+            #expect(failure.contains("two journals"), "seed \(seed)")
+            _ = try run(seed, faults)
+            return
+        }
+        Issue.record("the skipped step was not found")
+    }
+}

@@ -1,0 +1,49 @@
+import Base
+import LogStorage
+import RecordFormat
+
+@testable import Broker
+
+// Partitions move between lanes all the time, so that other faults meet each step of a move.
+extension FaultPlanner {
+    func moveLanesOften() {
+        guard servers[0].laneCount > 1 else { return }
+        simulation.schedule(after: draw(milliseconds: 60)) { [self] in
+            if simulation.isCalm { return }
+            moveLanes(of: servers[Int(simulation.random.next() % UInt64(servers.count))])
+            moveLanesOften()
+        }
+    }
+
+    private func moveLanes(of server: SimulatedServer) {
+        guard let node = server.node, node.isServing else { return }
+        let partitions = simulation.checkedPartitions + [KeyWriter.Topic.scratch.partition]
+        for partition in partitions where simulation.random.chance(1, in: 2) {
+            let target = Int(simulation.random.next() % UInt64(server.laneCount))
+            let caller = node.lanes.all[Int(simulation.random.next() % UInt64(server.laneCount))]
+            node.process.run { [simulation] in
+                if let log = node.log(of: partition), node.lanes.owner(of: partition).index != target,
+                    !InternalTopics.contains(partition.topic)
+                {
+                    simulation.plantInLaneMove(log)
+                }
+                caller.perform { $0.moveToLane(partition, target) }
+            }
+        }
+        // A move takes milliseconds, which the planned faults would seldom hit.
+        guard has(.losePower), simulation.random.chance(1, in: 40) else { return }
+        simulation.schedule(after: draw(milliseconds: 5)) { [self] in
+            if !simulation.isCalm && mayCrash(server) { simulation.crash(server, losesPower: true) }
+        }
+    }
+}
+
+extension BrokerLanes {
+    /// Whether a replica is between two lanes.
+    var isTransferring: Bool { transfers.begunCount != transfers.endedCount }
+
+    /// The lane that has the partition's replica. Only for simulations, whose lanes share a thread.
+    func owner(of partition: TopicPartition) -> BrokerLane {
+        all.first { $0.owns(partition) } ?? first.owner(of: partition)
+    }
+}
