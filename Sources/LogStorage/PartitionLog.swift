@@ -44,7 +44,7 @@ public protocol RecoveryPointKeeper: AnyObject {
 public final class PartitionLog {
     public let partition: TopicPartition
     /// The ID in `partition.metadata`; nil if the log has none, or was opened without a `LogStore`.
-    var topicID: TopicID?
+    public internal(set) var topicID: TopicID?
     public internal(set) var configuration: LogConfiguration
     public let directory: LogDirectory
     public weak var observer: (any PartitionLogObserver)?

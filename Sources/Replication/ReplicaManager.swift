@@ -132,7 +132,8 @@ public final class ReplicaManager {
         switch replicas[partition] {
         case .leader(let leader): leader.topicID
         case .follower(let follower): follower.topicID
-        case .offline, nil: nil
+        case .offline: logs[partition]?.topicID
+        case nil: nil
         }
     }
 

@@ -139,9 +139,8 @@ extension LaneCore {
     /// Offers the lane's logs for compaction, and takes over what the cleaner threads have compacted.
     func compact() {
         guard let cleaner, cleaner.isDue(lane: lane.index) else { return }
-        guard logs.all.contains(where: { $0.configuration.cleanupPolicy.contains(.compact) }) else {
-            return cleaner.pass(lane: lane.index)
-        }
+        let hasCompacted = logs.all.contains { $0.configuration.cleanupPolicy.contains(.compact) }
+        if !hasCompacted, cleaner.pass(lane: lane.index) { return }
         logs.compact(with: cleaner, lane: lane.index)
     }
 }

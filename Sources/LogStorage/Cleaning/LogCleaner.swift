@@ -102,10 +102,13 @@ public final class LogCleaner: Sendable {
 
     /// Postpones the lane's next search for a log to compact by `log.cleaner.backoff.ms`. A lane (thread)
     /// calls this instead of `maintain` if none of its logs uses compaction.
-    public func pass(lane: Int) {
+    /// - Returns: false if the lane must call `maintain` all the same, to end the round of a log that has
+    ///   stopped using compaction.
+    public func pass(lane: Int) -> Bool {
         let now = timeSource.monotonicNanoseconds()
-        state.withLock { state in
+        return state.withLock { state in
             state.nextLook[lane] = now.adding(milliseconds: state.configuration.backoffMilliseconds)
+            return state.outcomes[lane] == nil
         }
     }
 
