@@ -97,6 +97,11 @@ class System:
         log = self.new_path("broker.log")
         return Broker(self._start(command, log), log)
 
+    def start(self, name: str, *command: object) -> tuple[subprocess.Popen[bytes], Path]:
+        """Starts a program in the background. Returns it with the file of its output."""
+        log = self.new_path(f"{name}.log")
+        return self._start(list(command), log), log
+
     def run(self, *command: object, seconds: float = PROGRAM_SECONDS) -> Finished:
         """Runs a program, and prints its output, which pytest shows if the test fails."""
         file = self.new_path("output.txt")

@@ -5,6 +5,7 @@
 #pragma once
 #include <dlfcn.h>
 #include <string.h>
+#include <unistd.h>
 
 // The part of the ABI of libcurl.so.4 that is used, so that programs with the client build without its
 // headers.
@@ -23,7 +24,6 @@ enum {
     CURLOPT_HTTPHEADER = 10023,
     CURLOPT_CAINFO = 10065,
     CURLOPT_CAPATH = 10097,
-    CURLOPT_PROTOCOLS_STR = 10318,
     CURLOPT_WRITEFUNCTION = 20011,
     CURLINFO_RESPONSE_CODE = 0x200002,
 };
@@ -38,6 +38,8 @@ struct dmq_curl {
     const char *(*text)(CURLcode code);
     struct curl_slist *(*add)(struct curl_slist *list, const char *line);
     void (*forget)(struct curl_slist *list);
+    // The system's authorities, for the libcurl of dmq's archive; NULL: libcurl knows where they are.
+    char *authorities;
 };
 
 // A variable outside of a function would be missing in what Swift compiles.
@@ -46,10 +48,34 @@ static inline struct dmq_curl *dmq_curl(void) {
     return &functions;
 }
 
+// The libcurl of dmq's archive is Debian's, and other systems have their authorities in other places. It is
+// recognized by the file of authorities beside it, which is for systems that have none.
+static inline void dmq_web_find_authorities(void *library) {
+    // dlinfo and RTLD_DI_ORIGIN, which the headers declare only with _GNU_SOURCE. It writes up to PATH_MAX bytes.
+    int (*describe)(void *, int, void *);
+    *(void **)&describe = dlsym(library, "dlinfo");
+    const int origin = 6;
+    char path[4096 + 32];
+    if (describe == NULL || describe(library, origin, path) != 0 ||
+        access(strcat(path, "/dmq-authorities.pem"), R_OK) != 0) {
+        return;
+    }
+    // Debian, Red Hat, SUSE.
+    const char *usual[] = {
+        "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"};
+    for (size_t index = 0; index < sizeof usual / sizeof *usual; index++) {
+        if (access(usual[index], R_OK) != 0) continue;
+        strcpy(path, usual[index]);
+        break;
+    }
+    dmq_curl()->authorities = strdup(path);
+}
+
 // To be called once before anything else; 0 if there is no libcurl.
 static inline int dmq_web_begin(void) {
     void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) return 0;
+    dmq_web_find_authorities(library);
 #define DMQ_FIND(member, name) (*(void **)&dmq_curl()->member = dlsym(library, name)) != NULL
     return DMQ_FIND(prepare, "curl_global_init") && DMQ_FIND(make, "curl_easy_init") &&
         DMQ_FIND(set, "curl_easy_setopt") && DMQ_FIND(perform, "curl_easy_perform") &&
@@ -88,9 +114,12 @@ static inline CURLcode dmq_web_ask(
     const char *url, const char *lines, const void *content, long content_count, const char *authorities,
     long connect_milliseconds, long total_milliseconds, unsigned char *body, size_t capacity,
     struct dmq_web_answer *answer) {
-    // CURLOPT_POSTFIELDSIZE and CURLINFO_RETRY_AFTER.
-    const int content_size = 60, retry_after = 0x600039;
+    // CURLOPT_POSTFIELDSIZE, CURLOPT_PROTOCOLS and CURLINFO_RETRY_AFTER.
+    const int content_size = 60, protocols = 181, retry_after = 0x600039;
+    // CURLPROTO_HTTP | CURLPROTO_HTTPS
+    const long http_and_https = 3;
     answer->status = 0;
+    answer->retry_seconds = 0;
     answer->count = 0;
     answer->capacity = capacity;
     answer->body = body;
@@ -106,7 +135,8 @@ static inline CURLcode dmq_web_ask(
     CURLcode code = headers == NULL ? CURLE_OUT_OF_MEMORY : CURLE_OK;
 #define DMQ_SET(option, value) if (code == CURLE_OK) code = dmq_curl()->set(handle, option, value)
     DMQ_SET(CURLOPT_URL, url);
-    DMQ_SET(CURLOPT_PROTOCOLS_STR, "http,https");
+    // CURLOPT_PROTOCOLS_STR needs libcurl 7.85. Later versions still accept its predecessor.
+    DMQ_SET(protocols, http_and_https);
     DMQ_SET(CURLOPT_HTTPHEADER, headers);
     DMQ_SET(CURLOPT_USERAGENT, "dmq");
     DMQ_SET(CURLOPT_NOSIGNAL, 1L);
@@ -116,13 +146,15 @@ static inline CURLcode dmq_web_ask(
     DMQ_SET(CURLOPT_WRITEDATA, answer);
     if (content != NULL) DMQ_SET(content_size, content_count);
     if (content != NULL) DMQ_SET(CURLOPT_POSTFIELDS, content);
+    if (dmq_curl()->authorities != NULL) DMQ_SET(CURLOPT_CAINFO, dmq_curl()->authorities);
     if (authorities != NULL) DMQ_SET(CURLOPT_CAINFO, authorities);
 #undef DMQ_SET
     // libcurl would trust the system's directory besides. Builds without such directories refuse the option.
     if (authorities != NULL) dmq_curl()->set(handle, CURLOPT_CAPATH, (const char *)NULL);
     if (code == CURLE_OK) code = dmq_curl()->perform(handle);
     if (code == CURLE_OK) code = dmq_curl()->get(handle, CURLINFO_RESPONSE_CODE, &answer->status);
-    if (code == CURLE_OK) code = dmq_curl()->get(handle, retry_after, &answer->retry_seconds);
+    // Before libcurl 7.66 this fails, and the answer has no Retry-After.
+    if (code == CURLE_OK) dmq_curl()->get(handle, retry_after, &answer->retry_seconds);
     dmq_curl()->end(handle);
     dmq_curl()->forget(headers);
     return code;

@@ -7,6 +7,14 @@ import Settings
 /// Nodes that name the same voters, two or more, derive the same ID from them. A node that is its own only
 /// voter draws one. All others have to ask.
 enum ClusterIdentity {
+    /// What `isValid` accepts, for messages.
+    static let form = "an ID has up to 64 ASCII characters without spaces"
+
+    /// Any visible ASCII text: Kafka's own IDs are 22 characters of base64url, but its tools accept others.
+    static func isValid(_ text: String) -> Bool {
+        (1...64).contains(text.utf8.count) && text.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
+    }
+
     /// Where to ask; empty for a node that knows or draws the ID itself.
     static func servers(_ configuration: BrokerConfiguration) -> [HostAndPort] {
         if !configuration.bootstrapServers.isEmpty { return configuration.bootstrapServers }

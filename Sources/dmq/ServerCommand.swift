@@ -37,6 +37,8 @@ enum ServerCommand {
                 + "closed.",
             "In a file keys that are not known cause a warning, as the file may be Kafka's. With --set "
                 + "they are errors.",
+            "Settings that no file or option has come from variables: DMQ_NUM_PARTITIONS, "
+                + "KAFKA_CFG_NUM_PARTITIONS or KAFKA_NUM_PARTITIONS for num.partitions.",
             "Exit status: 0 stopped in order, 1 failure, 2 wrong usage.",
         ])
 
@@ -45,7 +47,7 @@ enum ServerCommand {
         let settings: SettingValues
         let warnings: [SettingWarning]
         do {
-            given = try ServerSettings(command)
+            given = try ServerSettings(command, readsEnvironment: !command.flag("print-config"))
             if command.flag("check") { return try SettingsCheck.run(given) }
             (settings, warnings) = try given.values()
             if command.flag("print-config") {
@@ -60,6 +62,7 @@ enum ServerCommand {
             component: "dmq", minimumLevel: settings[BrokerSettings.logLevel].level,
             sink: StandardErrorLog(format: settings[BrokerSettings.logFormat] == .json ? .json : .text))
         CrashReport.install(logger)
+        given.environment.log(to: logger)
         for warning in warnings { logger.log(.warn, event(of: warning), [LogField("reason", warning)]) }
         for note in given.notes { logger.log(.warn, "topology", [LogField("reason", note)]) }
         do {
@@ -68,9 +71,11 @@ enum ServerCommand {
             logger.log(.warn, "limit of open files not raised", [LogField("reason", error)])
         }
         do {
-            var configuration = try ServerSettings.configuration(settings)
+            var configuration = try given.configuration(settings)
             let servers = ClusterIdentity.servers(configuration)
-            if !servers.isEmpty, !DirectoryFormat.exists(configuration, PosixFileSystem()) {
+            if configuration.newClusterID == nil, !servers.isEmpty,
+                !DirectoryFormat.exists(configuration, PosixFileSystem())
+            {
                 let names = servers.map(\.description).joined(separator: ",")
                 logger.log(.info, "asking for the cluster's ID", [LogField("servers", names)])
                 configuration.newClusterID = try await ClusterIdentity.ask(servers, configuration)
@@ -131,6 +136,12 @@ enum ServerCommand {
         http?.begin(node)
         var signal = waitUntilServing(node, stopSignals, logger)
         if signal == nil {
+            if let id = configuration.newClusterID, id != node.clusterID {
+                logger.log(
+                    .warn, "the log directories keep their cluster's ID",
+                    [LogField("cluster", node.clusterID), LogField("ignored", id)])
+            }
+            ListenerURL.publish(node, logger)
             _ = try? StandardStream.output.write(ServerBanner.text(node))
             // Recovery has freed its lists of all partitions.
             ProcessHeap.releaseFreePages()

@@ -3,7 +3,7 @@ internal import CommandLineKit
 import Settings
 import SystemIO
 
-/// The settings of `dmq server`, from its options and the files that they name.
+/// The settings of `dmq server`, from its options, the files that they name, and the environment.
 struct ServerSettings {
     /// The content of `--config`.
     let file: [UInt8]?
@@ -11,6 +11,12 @@ struct ServerSettings {
     let commandLine: [(key: String, value: String)]
     /// Remarks about the topology, for the log.
     private(set) var notes: [String] = []
+    let environment: EnvironmentSettings
+    /// `--default-data-dir`, unless the file or an option names the log directories.
+    private let defaultDirectory: String?
+
+    static let ignoreEnvironment = "ignore-environment"
+    private static let directoryKeys = EnvironmentSettings.keys(like: BrokerSettings.logDirectories.name)
 
     /// What a node is told before it starts.
     static let options = [
@@ -29,9 +35,14 @@ struct ServerSettings {
             summary:
                 "address for clients (listeners); a port without a host, as in --listen 9092, listens on all "
                 + "addresses of the machine; --listen 127.0.0.1:9092 on this one only [9092]"),
+        CommandOption(
+            "default-data-dir", .text, placeholder: "PATH",
+            summary: "directory for the data if no file, option or variable names one"),
+        CommandOption(
+            ignoreEnvironment, .flag, summary: "take no settings from DMQ_*, KAFKA_* and CLUSTER_ID"),
     ]
 
-    init(_ command: ParsedCommand) throws {
+    init(_ command: ParsedCommand, readsEnvironment: Bool = true) throws {
         var pairs: [(key: String, value: String)] = []
         for text in command.texts("set") {
             guard let equals = text.firstIndex(of: "=") else {
@@ -57,19 +68,64 @@ struct ServerSettings {
             notes = node.notes
         }
         commandLine = pairs
-        file = try command.textIfGiven("config").map(Self.read)
+        let file = try command.textIfGiven("config").map(Self.read)
+        self.file = file
+        let options = pairs.map(\.key)
+        func givenKeys() -> [String] {
+            options + Array(SettingsReview(file: file).values.texts(in: .file).keys)
+        }
+        let isIgnored = !readsEnvironment || command.flag(Self.ignoreEnvironment)
+        environment = EnvironmentSettings(isIgnored ? [:] : ProcessEnvironment.all, givenKeys: givenKeys())
+        defaultDirectory = command.textIfGiven("default-data-dir").flatMap { path in
+            givenKeys().contains { Self.directoryKeys.contains($0) } ? nil : path
+        }
+    }
+
+    /// The file and all other sources together. `environment` has its own errors and warnings.
+    func review() -> SettingsReview {
+        // `log.dirs` and a later `log.dir` both replace it.
+        let fallback = defaultDirectory.map { [(key: BrokerSettings.logDirectory.name, value: $0)] } ?? []
+        let variables = environment.taken.map { (key: $0.key, value: $0.value) }
+        return SettingsReview(file: file, commandLine: fallback + variables + commandLine)
     }
 
     /// - Throws: all errors of the settings, not only the first.
     func values() throws(SettingErrors) -> (values: SettingValues, warnings: [SettingWarning]) {
-        try SettingValues.starting(file: file, commandLine: commandLine)
+        let review = review()
+        let errors = environment.errors + review.errors
+        guard errors.isEmpty else { throw SettingErrors(errors: errors) }
+        return (review.values, review.warnings)
     }
 
-    static func configuration(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
+    func configuration(_ settings: SettingValues) throws(SettingErrors) -> BrokerConfiguration {
+        var configuration = try Self.configuration(settings, paths: settings.logDirectoryPaths)
+        configuration.newClusterID = environment.clusterID?.value
+        try checkNoDataIsLeftBehind(configuration)
+        return configuration
+    }
+
+    private static func configuration(
+        _ settings: SettingValues, paths: [String]
+    ) throws(SettingErrors) -> BrokerConfiguration {
         let here = Machine.currentDirectory ?? "/"
         return try BrokerConfiguration(
-            settings, directoryPaths: settings.logDirectoryPaths.map { absolute($0, from: here) },
-            coreCount: Machine.coreCount)
+            settings, directoryPaths: paths.map { absolute($0, from: here) }, coreCount: Machine.coreCount)
+    }
+
+    /// A variable that was meant for Kafka must not make a node with data start empty.
+    private func checkNoDataIsLeftBehind(_ configuration: BrokerConfiguration) throws(SettingErrors) {
+        guard let variable = environment.taken.first(where: { Self.directoryKeys.contains($0.key) }),
+            variable.convention != .dmq, !DirectoryFormat.exists(configuration, PosixFileSystem())
+        else { return }
+        let paths = defaultDirectory.map { [$0] } ?? SettingValues().logDirectoryPaths
+        let usual = try Self.configuration(configuration.settings, paths: paths)
+        guard DirectoryFormat.exists(usual, PosixFileSystem()) else { return }
+        throw SettingErrors(errors: [
+            .conflict(
+                "\(variable.name) names \(variable.value), which has no data, while "
+                    + "\(usual.directoryPaths.joined(separator: ",")) has; choose one with --data-dir or "
+                    + "DMQ_LOG_DIRS")
+        ])
     }
 
     /// The first listener is called PLAINTEXT, the others PLAINTEXT2 and so on.

@@ -6,8 +6,8 @@ import Settings
 enum SettingsCheck {
     /// - Returns: the exit status, 1 where something is most likely a mistake.
     static func run(_ settings: ServerSettings) throws -> Int32 {
-        let review = SettingsReview(file: settings.file, commandLine: settings.commandLine)
-        var errors = review.errors
+        let review = settings.review()
+        var errors = settings.environment.errors + review.errors
         if errors.isEmpty {
             do throws(SettingErrors) {
                 _ = try NodeSecurity(review.values, try ListenerPlan(review.values))
@@ -20,7 +20,10 @@ enum SettingsCheck {
         let output = Output()
         for error in errors { try output.line("error: \(error)") }
         for warning in mistakes { try output.line("mistake: \(warning)") }
-        for note in settings.notes { try output.line("note: \(note)") }
+        for variable in settings.environment.taken {
+            try output.line("environment: \(variable.key)=\(variable.shownValue) from \(variable.name)")
+        }
+        for note in settings.notes + settings.environment.warnings { try output.line("note: \(note)") }
         for warning in ignored { try output.line("note: \(warning)") }
         let isValid = errors.isEmpty && mistakes.isEmpty
         try output.line(

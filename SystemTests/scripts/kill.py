@@ -20,24 +20,13 @@ import confluent_kafka
 from confluent_kafka import admin
 
 import access
-from ports import reserve
+from ports import free_port
 
 PARTITIONS = 3
 PATIENCE_SECONDS = 120
 # Where all brokers are down, librdkafka 2.16 begins anew from the bootstrap addresses. Requests to a coordinator, such as
 # TxnOffsetCommit, then go on waiting for the connection that it has given up (its issue 5511), and it may crash.
 NO_RECOVERY = {"metadata.recovery.strategy": "none"}
-
-
-def free_port():
-    """A port that stays free while a broker that was killed starts again: the kernel gives none of these to others."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range") as bounds:
-        first = int(bounds.read().split()[0])
-    while True:
-        # Tests/CommandTests may run at the same time, and uses ports from 20,000 without reserving them.
-        port = random.SystemRandom().randrange(10_000, min(first, 19_990))
-        if reserve(port):
-            return port
 
 
 class Broker:

@@ -1,5 +1,6 @@
 """Keeps tests that run at the same time from choosing the same port."""
 
+import random
 import socket
 
 _reserved: list[socket.socket] = []
@@ -20,3 +21,14 @@ def reserve(port: int) -> bool:
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     _reserved.append(holder)
     return True
+
+
+def free_port() -> int:
+    """A port that stays free while a killed broker starts again: the kernel gives none of these to others."""
+    with open("/proc/sys/net/ipv4/ip_local_port_range") as bounds:
+        first = int(bounds.read().split()[0])
+    while True:
+        # Tests/CommandTests may run at the same time, and uses ports from 20,000 without reserving them.
+        port = random.SystemRandom().randrange(10_000, min(first, 19_990))
+        if reserve(port):
+            return port

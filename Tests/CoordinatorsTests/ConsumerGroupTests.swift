@@ -138,6 +138,21 @@ import Testing
         #expect(node.machine.groupCount == 0)
     }
 
+    @Test("an administrator removes a static member by its instance ID", arguments: [false, true])
+    func removedStaticMember(pauses: Bool) throws {
+        let node = try node()
+        var (one, two) = (ConsumerClient("a", instance: "one"), ConsumerClient("b"))
+        try one.enter(node)
+        try two.enter(node)
+        if pauses { node.ask(.beat("a", -2, instance: "one")) }
+        node.ask(.leave([("", "other")]))
+        #expect(node.machine.consumerGroups["group"]?.members.count == 2)
+        node.ask(.leave([("", "one")]))
+        #expect(node.machine.consumerGroups["group"]?.members.count == 1)
+        try two.beat(node)
+        #expect(two.owned.count == 6)
+    }
+
     @Test("static members that pause keep what they have, and nobody else may be them")
     func staticMembers() throws {
         let node = try node()

@@ -79,6 +79,12 @@ struct SettingsFileTests {
         #expect(try warnings(file).count == 50)
     }
 
+    @Test("a setting applies after any number of unknown keys")
+    func afterUnknownKeys() throws {
+        let file = (0..<60).map { "word\($0)=text\n" }.joined() + "num.partitions=7"
+        #expect(try startingValues(file)[BrokerSettings.partitionCount] == 7)
+    }
+
     @Test("keys of older releases, of plug-ins and of what dmq does not have cause warnings")
     func otherKeys() throws {
         let file = """

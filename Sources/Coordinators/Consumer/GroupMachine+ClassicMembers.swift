@@ -154,11 +154,14 @@ extension GroupMachine {
         var gone: [String] = []
         let answers = leaving.map { one in
             var code = ErrorCode.none
-            // An administrator removes a static member by its instance ID, without a member ID.
-            let isNamed = one.memberID.isEmpty && one.groupInstanceID != nil
-            let id = isNamed ? one.groupInstanceID.flatMap { group.staticMembers[$0] } ?? "" : one.memberID
             do throws(GroupRefusal) {
-                gone.append(try member(id, one.groupInstanceID, group).id)
+                if one.memberID.isEmpty, let instance = one.groupInstanceID {
+                    // An administrator removes a static member of either protocol by its instance ID.
+                    guard let id = group.staticMembers[instance] else { throw Self.unknown(instance) }
+                    gone.append(id)
+                } else {
+                    gone.append(try member(one.memberID, one.groupInstanceID, group).id)
+                }
             } catch {
                 code = error.code
             }

@@ -9,10 +9,11 @@ internal import TextFormats
 struct SettingsFileReader {
     private(set) var result = CheckedSettings()
     private(set) var errors: [SettingError] = []
+    private var unknownCount = 0
     private let properties: [(name: String, property: JavaProperty)]
 
-    /// Limits errors and unknown keys: an unrelated file would cause one per line, each with a search for the
-    /// most similar known key.
+    /// Limits errors and warnings about unknown keys: an unrelated file would cause one per line, each with a
+    /// search for the most similar known key. Settings after further unknown keys still apply.
     private static let maximumMessageCount = 50
 
     /// - Parameter bytes: the content of a `server.properties`.
@@ -22,7 +23,7 @@ struct SettingsFileReader {
         }
         var last: [String: JavaProperty] = [:]
         for (name, property) in properties { last[name] = property }
-        for (name, property) in properties where errors.count + unknownCount < Self.maximumMessageCount {
+        for (name, property) in properties where errors.count < Self.maximumMessageCount {
             guard let counting = last[name], counting.line != property.line else {
                 readProperty(name, property)
                 continue
@@ -32,8 +33,6 @@ struct SettingsFileReader {
             }
         }
     }
-
-    private var unknownCount: Int { result.warnings.count { $0.kind == .unknown } }
 
     private mutating func warn(
         _ kind: SettingWarning.Kind, _ name: String, _ property: JavaProperty, _ reason: String
@@ -56,7 +55,11 @@ struct SettingsFileReader {
             }
         } catch {
             switch error {
-            case .unknown, .misplaced: warn(.unknown, name, property, error.description)
+            case .unknown, .misplaced:
+                unknownCount += 1
+                if unknownCount <= Self.maximumMessageCount {
+                    warn(.unknown, name, property, error.description)
+                }
             case .invalid where name == BrokerSettings.authorizer.name && allowsEveryone:
                 warn(
                     .ignored, name, property,

@@ -7,4 +7,20 @@ public enum ProcessEnvironment {
         guard let text = getenv(name) else { return nil }
         return String(cString: text)
     }
+
+    /// All variables, by their names. Of several with one name the first counts, as for `value`.
+    public static var all: [String: String] {
+        var result: [String: String] = [:]
+        var index = 0
+        while let entry = environ[index] {
+            index += 1
+            let bytes = String(cString: entry).utf8
+            guard let equals = bytes.firstIndex(of: UInt8(ascii: "=")) else { continue }
+            let name = String(decoding: bytes[..<equals], as: UTF8.self)
+            if result[name] == nil {
+                result[name] = String(decoding: bytes[equals...].dropFirst(), as: UTF8.self)
+            }
+        }
+        return result
+    }
 }

@@ -41,7 +41,8 @@ enum FormatCommand {
         var clusterID = try clusterID(command)
         let directoryIDs = try directoryIDs(command)
         let users = try command.texts(FirstUser.option.name).map { try FirstUser(parsing: $0) }
-        let configuration = try ServerSettings.configuration(try ServerSettings(command).values().values)
+        let given = try ServerSettings(command)
+        let configuration = try given.configuration(try given.values().values)
         guard directoryIDs.count <= configuration.directoryPaths.count else {
             throw CommandLineError.badValue(
                 option: "--directory-id", value: "\(directoryIDs[configuration.directoryPaths.count])",
@@ -51,11 +52,16 @@ enum FormatCommand {
             throw CommandFailure("the node has run before: start it and add users with dmq user add")
         }
         let servers = ClusterIdentity.servers(configuration)
-        if clusterID == nil, !servers.isEmpty, !DirectoryFormat.exists(configuration, PosixFileSystem()) {
+        if clusterID == nil, configuration.newClusterID == nil, !servers.isEmpty,
+            !DirectoryFormat.exists(configuration, PosixFileSystem())
+        {
             clusterID = try await ClusterIdentity.ask(servers, configuration)
         }
         let credentials = try users.map { user in
-            try user.credential { try PasswordInput.read(command, for: $0) }
+            try user.credential { name in
+                guard let path = user.passwordPath else { return try PasswordInput.read(command, for: name) }
+                return try PasswordInput.read(path: path)
+            }
         }
         let written = try DirectoryFormat.write(
             configuration, clusterID: clusterID, directoryIDs: directoryIDs, users: credentials,
@@ -79,14 +85,13 @@ enum FormatCommand {
         return 0
     }
 
-    /// Any visible ASCII text: Kafka's own IDs are 22 characters of base64url, but its tools accept others.
     private static func clusterID(_ command: ParsedCommand) throws(CommandLineError) -> String? {
         guard let text = command.textIfGiven("cluster-id") else { return nil }
         if text == "NEW" { return DirectoryFormat.newClusterID() }
-        guard (1...64).contains(text.utf8.count), text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
+        guard ClusterIdentity.isValid(text) else {
             throw .badValue(
                 option: "--cluster-id", value: text,
-                reason: "it has up to 64 ASCII characters without spaces; NEW draws one")
+                reason: "\(ClusterIdentity.form); NEW draws one")
         }
         return text
     }

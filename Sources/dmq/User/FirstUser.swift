@@ -3,11 +3,13 @@ import Security
 internal import TextFormats
 
 /// The users of `dmq cluster format --add-scram`, written as for Kafka's kafka-storage.sh:
-/// `SCRAM-SHA-256=[name=alice,password=wonder,iterations=8192]`. Without a password it is asked for.
+/// `SCRAM-SHA-256=[name=alice,password=wonder,iterations=8192]`. `passwordfile=PATH` keeps the password off
+/// the command line. Without a password it is asked for.
 struct FirstUser: Equatable {
     let mechanism: ScramMechanism
     let name: String
     let password: String?
+    let passwordPath: String?
     let saltedPassword: [UInt8]?
     let salt: [UInt8]?
     let iterations: Int
@@ -16,7 +18,7 @@ struct FirstUser: Equatable {
         "add-scram", short: "S", .text, placeholder: "MECHANISM=[name=NAME]", repeats: true,
         summary: "a user that exists from the beginning, such as that of the nodes; asks for the password")
 
-    private static let names = ["name", "password", "saltedpassword", "salt", "iterations"]
+    private static let names = ["name", "password", "saltedpassword", "salt", "iterations", "passwordfile"]
 
     init(parsing text: String) throws(CommandLineError) {
         func refuse(_ reason: String) -> CommandLineError {
@@ -49,6 +51,10 @@ struct FirstUser: Equatable {
         self.name = name
         iterations = count
         password = values["password"]
+        passwordPath = values["passwordfile"]
+        if passwordPath != nil, password != nil || values["saltedpassword"] != nil {
+            throw refuse("give either the password or its file")
+        }
         salt = values["salt"].flatMap { Base64.bytes($0) }
         saltedPassword = values["saltedpassword"].flatMap { Base64.bytes($0) }
         if values["salt"] != nil, salt == nil { throw refuse("the salt is not Base64") }
@@ -65,7 +71,7 @@ struct FirstUser: Equatable {
             ? String(text.dropFirst().dropLast()) : text
     }
 
-    /// - Parameter ask: reads the password of a user where none is given.
+    /// - Parameter ask: reads a password that is not given, from `passwordPath` if there is one.
     func credential(_ ask: (String) throws -> String) rethrows -> (ScramMechanism, String, ScramCredential) {
         let salt = salt ?? SecretBytes.random(count: 24)
         if let saltedPassword {

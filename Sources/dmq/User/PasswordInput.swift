@@ -15,7 +15,7 @@ enum PasswordInput {
     /// The password from the file, else typed twice, else from the standard input.
     static func read(_ command: ParsedCommand, for user: String) throws -> String {
         if let path = command.textIfGiven(option.name), path != "-" {
-            return try firstLine(of: SequentialInput(path: path), path)
+            return try read(path: path)
         }
         let input = SequentialInput.standard
         if !input.isTerminal { return try firstLine(of: input, "the standard input") }
@@ -25,6 +25,9 @@ enum PasswordInput {
         }
         return typed
     }
+
+    /// The password in the first line of a file.
+    static func read(path: String) throws -> String { try firstLine(of: SequentialInput(path: path), path) }
 
     private static func ask(_ question: String, _ input: SequentialInput) throws -> String {
         try StandardStream.error.write(question)

@@ -1,0 +1,106 @@
+import Base
+import Settings
+import SystemIO
+
+/// What the start scripts of the apache/kafka image and of Bitnami's image do beside renaming variables.
+struct ImageVariables {
+    /// All variables that stand for settings, ordered by their names.
+    private(set) var variables: [SettingVariable] = []
+    /// The ID for new log directories, and its variable.
+    private(set) var clusterID: (variable: String, value: String)?
+    /// Variables that have no effect, each as a sentence with the remedy.
+    private(set) var warnings: [String] = []
+    /// Whether the variables are written for Bitnami's image.
+    private let isBitnami: Bool
+
+    /// Not `KAFKA_CLUSTER_ID`: the apache/kafka image ignores it, so nodes may have any values there.
+    private static let idNames = ["DMQ_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "CLUSTER_ID"]
+    private static let secretsPath = "/etc/kafka/secrets/"
+    private static let bitnamiVolumePath = "/bitnami/kafka"
+
+    /// Variables that name a file in `secretsPath`.
+    private static let storeKeys = [
+        "KAFKA_SSL_KEYSTORE_FILENAME": BrokerSettings.keystoreLocation.name,
+        "KAFKA_SSL_TRUSTSTORE_FILENAME": BrokerSettings.truststoreLocation.name,
+    ]
+    /// Variables that name a file in `secretsPath` whose content is the value.
+    private static let passwordKeys = [
+        "KAFKA_SSL_KEY_CREDENTIALS": BrokerSettings.keyPassword.name,
+        "KAFKA_SSL_KEYSTORE_CREDENTIALS": BrokerSettings.keystorePassword.name,
+        "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": BrokerSettings.truststorePassword.name,
+    ]
+    private static let loginRemedy =
+        "set listener.name.NAME.MECHANISM.sasl.jaas.config, or add SCRAM users with dmq cluster format"
+
+    init(_ environment: [String: String]) {
+        isBitnami = environment.keys.contains { $0.hasPrefix("KAFKA_CFG_") }
+        for (name, value) in environment.sorted(by: { $0.key < $1.key }) where !Self.idNames.contains(name) {
+            read(name, value)
+        }
+        for name in Self.idNames where clusterID == nil {
+            guard let value = environment[name], !value.isEmpty else { continue }
+            if ClusterIdentity.isValid(value) {
+                clusterID = (name, value)
+            } else {
+                warnings.append("\(name) is ignored: \(ClusterIdentity.form)")
+            }
+        }
+    }
+
+    private mutating func read(_ name: String, _ value: String) {
+        if name == "KAFKA_OPTS", value.contains("java.security.auth.login.config") {
+            warnings.append("the JAAS file in KAFKA_OPTS is not read; \(Self.loginRemedy)")
+        }
+        guard let variable = SettingVariable(name: name, value: value) else { return }
+        // Compose passes variables without a value as empty ones. Only this setting is commonly emptied.
+        if value.isEmpty, !variable.key.hasSuffix(BrokerSettings.hostNameCheck.name) { return }
+        if let key = Self.storeKeys[name] {
+            append(name, key, Self.secretsPath + value)
+        } else if let key = Self.passwordKeys[name] {
+            do {
+                var bytes = try SmallFile.read(Self.secretsPath + value)
+                while bytes.last == UInt8(ascii: "\n") { bytes.removeLast() }
+                append(name, key, String(decoding: bytes, as: UTF8.self))
+            } catch {
+                // The error would quote the value, which may be the password itself by mistake.
+                warnings.append("\(name) is ignored: it names no readable file in \(Self.secretsPath)")
+            }
+        } else if name == "KAFKA_TLS_CLIENT_AUTH" {
+            append(name, BrokerSettings.clientCertificates.name, value)
+        } else if ["KAFKA_CLIENT_USERS", "KAFKA_INTER_BROKER_USER", "KAFKA_CONTROLLER_USER"].contains(name) {
+            warnings.append("\(name) is ignored: \(Self.loginRemedy)")
+        } else {
+            variables.append(variable)
+        }
+    }
+
+    private mutating func append(_ name: String, _ key: String, _ value: String) {
+        variables.append(SettingVariable(name: name, convention: .apache, key: key, value: value))
+    }
+
+    /// The images' values for settings that no variable, file or option has.
+    /// - Parameter taken: the variables that apply.
+    func defaults(beside taken: [SettingVariable]) -> [SettingVariable] {
+        var result: [SettingVariable] = []
+        if let advertised = taken.first(where: { $0.key == BrokerSettings.advertisedListeners.name }),
+            advertised.convention == .apache
+        {
+            let listeners = advertised.value.split(separator: ",")
+                .compactMap { ListenerAddress(settingText: String($0)) }
+                .map { "\($0.name)://:\($0.address.port)" }
+            if !listeners.isEmpty {
+                result.append(
+                    SettingVariable(
+                        name: advertised.name, convention: .apache, key: BrokerSettings.listeners.name,
+                        value: listeners.joined(separator: ",")))
+            }
+        }
+        if isBitnami, (try? PosixFileSystem().attributes(of: Self.bitnamiVolumePath)) != nil {
+            result.append(
+                SettingVariable(
+                    name: "KAFKA_CFG_*", convention: .bitnami, key: BrokerSettings.logDirectories.name,
+                    value: Self.bitnamiVolumePath + "/data"))
+        }
+        return result
+    }
+}

@@ -1,0 +1,135 @@
+"""dmq's compose files, and files in the shapes of those for Kafka's images, as processes in namespaces."""
+
+import pytest
+import yaml
+
+from containers import IMAGE, Host, compose_services, compose_up, exchange
+from harness import ROOT
+
+pytestmark = [pytest.mark.release, pytest.mark.containers, pytest.mark.seconds(20)]
+
+TRUST = "ssl.truststore.location=/etc/kafka/secrets/ca.pem"
+
+
+@pytest.fixture
+def host(system):
+    return Host(system)
+
+
+def up(host, file):
+    containers = compose_up(host, compose_services(file))
+    for container in containers.values():
+        container.wait_until_healthy()
+    return containers
+
+
+def written(system, services):
+    file = system.new_path("compose") / "compose.yaml"
+    file.parent.mkdir()
+    file.write_text(yaml.safe_dump({"services": services}))
+    return file
+
+
+def create_topic(container, *options):
+    assert container.run("dmq", "topic", "create", "events", "--partitions", 3, *options).status == 0
+
+
+def test_one_node_serves_the_host_and_containers_and_keeps_its_records(host):
+    node = up(host, ROOT / "packaging/compose/one-node.yaml")["dmq"]
+    create_topic(node)
+    exchange(host, "localhost:9092", "events")
+    exchange(host.add("client"), "dmq:19092", "events")
+    browser = ["curl", "--silent", "--location", "--header", "Accept: text/html"]
+    assert "<html" in host.run(*browser, "http://localhost:9092").output
+    node.stop()
+    assert node.run(*IMAGE.health_check).status != 0
+    assert (node.mounts["/var/lib/dmq"] / "events-0").is_dir()
+    node.start()
+    node.wait_until_healthy()
+    assert len(node.run("dmq", "consume", "events", "--exit").output.split()) == 6
+
+
+def test_three_nodes_serve_the_host_and_containers_also_without_one_of_them(host):
+    nodes = up(host, ROOT / "packaging/compose/three-nodes.yaml")
+    create_topic(nodes["dmq2"])
+    exchange(host, "localhost:9292", "events")
+    exchange(host.add("client"), "dmq1:19092", "events")
+    nodes["dmq1"].stop()
+    exchange(host, "localhost:9192", "events")
+
+
+def test_separate_controllers_and_brokers_for_the_apache_image(system, host):
+    common = {
+        "CLUSTER_ID": "c2VwYXJhdGUtcm9sZXMtMQ",
+        "KAFKA_CONTROLLER_LISTENER_NAMES": "QUORUM",
+        "KAFKA_CONTROLLER_QUORUM_VOTERS": "10@controller:9093",
+        "KAFKA_INTER_BROKER_LISTENER_NAME": "INSIDE",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "QUORUM:PLAINTEXT,INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
+        "KAFKA_LOG_DIRS": "/var/lib/kafka/data",
+    }
+    controller = {
+        "KAFKA_NODE_ID": 10,
+        "KAFKA_PROCESS_ROLES": "controller",
+        "KAFKA_LISTENERS": "QUORUM://:9093",
+    }
+    services = {"controller": {"image": "dmq", "environment": common | controller}}
+    for number in (1, 2):
+        port = 29090 + number
+        broker = {
+            "KAFKA_NODE_ID": number,
+            "KAFKA_PROCESS_ROLES": "broker",
+            "KAFKA_ADVERTISED_LISTENERS": f"INSIDE://broker{number}:9092,OUTSIDE://localhost:{port}",
+        }
+        services[f"broker{number}"] = {
+            "image": "dmq",
+            "environment": common | broker,
+            "ports": [f"{port}:{port}"],
+        }
+    nodes = up(host, written(system, services))
+    create_topic(nodes["broker1"])
+    exchange(host, "localhost:29091", "events")
+    exchange(host.add("client"), "broker2:9092", "events")
+    assert common["CLUSTER_ID"] in nodes["broker2"].path("/var/lib/kafka/data/meta.properties").read_text()
+
+
+def test_the_secrets_folder_of_the_apache_image(system, host):
+    secrets = system.new_path("secrets")
+    assert system.run(system.dmq, "tls", "make-test-certificates", secrets).status == 0
+    store = ["-in", secrets / "node.pem", "-out", secrets / "node.p12", "-passout", "pass:sesame"]
+    assert system.run("openssl", "pkcs12", "-export", *store).status == 0
+    (secrets / "password").write_text("sesame\n")
+    for file in secrets.iterdir():
+        file.chmod(0o644)
+    environment = {
+        "KAFKA_ADVERTISED_LISTENERS": "SSL://localhost:9093",
+        "KAFKA_SSL_KEYSTORE_FILENAME": "node.p12",
+        "KAFKA_SSL_KEYSTORE_TYPE": "PKCS12",
+        "KAFKA_SSL_KEYSTORE_CREDENTIALS": "password",
+        "KAFKA_SSL_KEY_CREDENTIALS": "password",
+    }
+    service = {
+        "ports": ["9093:9093"],
+        "volumes": [f"{secrets}:/etc/kafka/secrets"],
+        "environment": environment,
+    }
+    node = up(host, written(system, {"kafka": {"image": "dmq", **service}}))["kafka"]
+    create_topic(node, "-b", "localhost:9093", "-X", "security.protocol=SSL", "-X", TRUST)
+    exchange(host, "localhost:9093", "events", "-F", secrets / "librdkafka.properties")
+    assert "sesame" not in node.log()
+
+
+def test_a_node_for_the_bitnami_image_keeps_its_data_in_that_volume(system, host):
+    environment = [
+        "ALLOW_PLAINTEXT_LISTENER=yes",
+        "KAFKA_CFG_NODE_ID=0",
+        "KAFKA_CFG_PROCESS_ROLES=controller,broker",
+        "KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+        "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@queue:9093",
+        "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093",
+        "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092",
+    ]
+    service = {"image": "dmq", "environment": environment, "volumes": ["./absent:/bitnami/kafka"]}
+    node = up(host, written(system, {"queue": service}))["queue"]
+    create_topic(node)
+    exchange(host.add("client"), "queue:9092", "events")
+    assert (node.mounts["/bitnami/kafka"] / "data/events-0").is_dir()

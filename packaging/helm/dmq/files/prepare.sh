@@ -1,0 +1,76 @@
+#!/bin/bash
+# Runs before each start of a node. Writes /run/dmq/server.properties, in memory, from the settings of all nodes,
+# those of this pod and the Secrets, and gives a new voter its first users.
+set -euo pipefail
+umask 077
+settings=/run/dmq/server.properties
+ordinal=${POD_NAME##*-}
+
+fail() {
+    echo "prepare.sh: $*" >&2
+    exit 1
+}
+
+# The downward API has no labels of the pod's machine.
+rack() {
+    local account=/var/run/secrets/dmq host=$KUBERNETES_SERVICE_HOST
+    [[ $host != *:* ]] || host="[$host]"
+    curl --fail --silent --show-error --max-time 30 --noproxy '*' --cacert $account/ca.crt \
+        --header @<(echo "Authorization: Bearer $(<$account/token)") \
+        "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/nodes/$MACHINE_NAME" |
+        sed -n "s|.*\"$RACK_LABEL\": *\"\([^\"]*\)\".*|\1|p" | sed -n 1p
+}
+
+# The node's password, escaped for a quoted JAAS value and then for a properties file.
+password() { sed -n '1{s/\r$//;s/[\\"]/\\&/g;s/\\/\\\\/g;p}' /etc/dmq/users/node-password; }
+
+own=$POD_NAME.$DOMAIN
+advertised=NODES://$own:9093,CLIENTS://$own:9092
+if [ -n "${EXTERNAL_TYPE:-}" ]; then
+    read -ra hosts <<<"$EXTERNAL_HOSTS"
+    port=$EXTERNAL_PORT
+    [ "$EXTERNAL_TYPE" != NodePort ] || port=$((port + ordinal))
+    host=${hosts[ordinal]:-$MACHINE_ADDRESS}
+    [[ $host != *:* ]] || host="[$host]"
+    advertised+=,EXTERNAL://$host:$port
+fi
+
+{
+    cat /etc/dmq/chart/server.properties
+    echo
+    echo "node.id=$((ordinal + 1))"
+    echo "advertised.listeners=$advertised"
+    [ "$ordinal" -lt "$VOTERS" ] || echo "process.roles=broker"
+    if [ -n "${RACK_LABEL:-}" ]; then
+        zone=$(rack)
+        [ -n "$zone" ] || fail "the machine $MACHINE_NAME has no label $RACK_LABEL"
+        echo "broker.rack=$zone"
+    fi
+    if [ -d /etc/dmq/users ]; then
+        echo "listener.name.nodes.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule" \
+            "required username=\"node\" password=\"$(password)\";"
+    fi
+} >$settings
+
+if [ -f /etc/dmq/tls/tls.key ]; then
+    { cat /etc/dmq/tls/tls.crt && echo && cat /etc/dmq/tls/tls.key; } >/run/dmq/keystore.pem
+fi
+
+# For commands in the pod, which read it through DMQ_CONFIG.
+{
+    echo "security.protocol=$PROTOCOL"
+    [ ! -d /etc/dmq/tls ] || echo "ssl.truststore.location=/etc/dmq/tls/ca.crt"
+    if [ -d /etc/dmq/users ]; then
+        echo "sasl.mechanism=SCRAM-SHA-256"
+        echo "sasl.username=admin"
+        sed -n '1{s/\\/\\\\/g;s/^/sasl.password=/;p}' /etc/dmq/users/admin-password
+    fi
+} >/run/dmq/client.properties
+
+if [ -d /etc/dmq/users ] && [ "$ordinal" -lt "$VOTERS" ] && [ ! -d /var/lib/dmq/data/__cluster_metadata-0 ]; then
+    users=()
+    for user in node admin metrics; do
+        users+=(--add-scram "SCRAM-SHA-256=[name=$user,passwordfile=/etc/dmq/users/$user-password]")
+    done
+    dmq cluster format --config $settings "${users[@]}"
+fi

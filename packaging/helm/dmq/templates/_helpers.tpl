@@ -1,0 +1,112 @@
+{{/* Leaves room for suffixes within the 63 characters of a DNS label. */}}
+{{- define "dmq.name" -}}
+{{- ternary .Release.Name (printf "%s-dmq" .Release.Name) (contains "dmq" .Release.Name) | trunc 48 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "dmq.domain" -}}
+{{ include "dmq.name" . }}.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{- define "dmq.bootstrapHost" -}}
+{{ include "dmq.name" . }}-bootstrap.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{- define "dmq.selector" -}}
+app.kubernetes.io/name: dmq
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "dmq.labels" -}}
+{{ include "dmq.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end -}}
+
+{{- define "dmq.protocol" -}}
+{{ if .Values.scram.enabled }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end -}}
+
+{{- define "dmq.usersSecret" -}}
+{{ .Values.scram.secretName | default (printf "%s-users" (include "dmq.name" .)) }}
+{{- end -}}
+
+{{/* Refuses values with which a cluster would not work, or would be open by mistake. */}}
+{{- define "dmq.check" -}}
+{{- $external := .Values.external -}}
+{{- if or (lt (int .Values.voters) 1) (lt (int .Values.replicas) (int .Values.voters)) -}}
+{{- fail "voters must be from 1 to replicas; for one node set voters=1" -}}
+{{- end -}}
+{{- if not (has $external.type (list "" "LoadBalancer" "NodePort")) -}}
+{{- fail "external.type must be LoadBalancer, NodePort or empty" -}}
+{{- end -}}
+{{- if and $external.type (not .Values.scram.enabled) (not $external.allowAnonymous) -}}
+{{- fail "access from outside needs scram.enabled, or external.allowAnonymous" -}}
+{{- end -}}
+{{- if and (or (eq $external.type "LoadBalancer") $external.hosts) (lt (len $external.hosts) (int .Values.replicas)) -}}
+{{- fail "external.hosts needs a name for each node" -}}
+{{- end -}}
+{{- $own := list "node.id" "process.roles" "log.dirs" "listeners" "advertised.listeners" "controller.quorum.voters"
+  "listener.security.protocol.map" "inter.broker.listener.name" -}}
+{{- range $key, $_ := .Values.settings -}}
+{{- if has $key $own }}{{ fail (printf "the chart sets %s; remove it from settings" $key) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The settings that are the same on all nodes. */}}
+{{- define "dmq.settings" -}}
+{{- $listeners := dict "NODES" 9093 "CLIENTS" 9092 "EXTERNAL" 9094 -}}
+{{- $addresses := list }}{{ $protocols := list }}{{ $voters := list -}}
+{{- range concat (list "NODES" "CLIENTS") (ternary (list "EXTERNAL") list (ne .Values.external.type "")) -}}
+{{- $addresses = append $addresses (printf "%s://:%d" . (get $listeners .)) -}}
+{{- $protocols = append $protocols (printf "%s:%s" . (include "dmq.protocol" $)) -}}
+{{- end -}}
+{{- range until (int .Values.voters) -}}
+{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" (add1 .) (include "dmq.name" $) . (include "dmq.domain" $)) -}}
+{{- end -}}
+log.dirs=/var/lib/dmq/data
+listeners={{ join "," $addresses }}
+listener.security.protocol.map={{ join "," $protocols }}
+inter.broker.listener.name=NODES
+controller.quorum.voters={{ join "," $voters }}
+{{- if .Values.tls.secretName }}
+ssl.keystore.type=PEM
+ssl.keystore.location={{ with .Values.tls.combinedKey }}/etc/dmq/tls/{{ . }}{{ else }}/run/dmq/keystore.pem{{ end }}
+ssl.truststore.type=PEM
+ssl.truststore.location=/etc/dmq/tls/ca.crt
+{{- end }}
+{{- if .Values.scram.enabled }}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:node;User:admin{{ with get .Values.settings "super.users" }};{{ . }}{{ end }}
+{{- end }}
+{{- range $key, $value := .Values.settings }}
+{{- if not (and $.Values.scram.enabled (eq $key "super.users")) }}
+{{- /* Numbers in values are floats, which would be printed as 6.048e+08. */}}
+{{ $key }}={{ if kindIs "float64" $value }}{{ toJson $value }}{{ else }}{{ $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "dmq.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+resources: {{ toJson .Values.resources }}
+securityContext:
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+  readOnlyRootFilesystem: true
+{{- end -}}
+
+{{- define "dmq.mounts" -}}
+- {name: data, mountPath: /var/lib/dmq}
+- {name: run, mountPath: /run/dmq}
+{{- if .Values.tls.secretName }}
+- {name: tls, mountPath: /etc/dmq/tls, readOnly: true}
+{{- end }}
+{{- end -}}
+
+{{- define "dmq.probe" -}}
+httpGet:
+  path: {{ .path }}
+  port: clients
+  scheme: {{ if .root.Values.tls.secretName }}HTTPS{{ else }}HTTP{{ end }}
+timeoutSeconds: 5
+{{- end -}}

@@ -1,0 +1,9 @@
+{{- include "dmq.check" . -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "dmq.name" . }}
+  labels: {{- include "dmq.labels" . | nindent 4 }}
+data:
+  server.properties: | {{- include "dmq.settings" . | nindent 4 }}
+  prepare.sh: | {{- .Files.Get "files/prepare.sh" | nindent 4 }}

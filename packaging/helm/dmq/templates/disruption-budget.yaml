@@ -1,0 +1,10 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "dmq.name" . }}
+  labels: {{- include "dmq.labels" . | nindent 4 }}
+spec:
+  # Two of three replicas have every acknowledged record, and accept further ones.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "dmq.selector" . | nindent 6 }}

@@ -1,0 +1,159 @@
+{{- $name := include "dmq.name" . }}
+{{- $external := .Values.external }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "dmq.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.replicas }}
+  # The first node waits for a majority: it cannot become ready before the second one starts.
+  podManagementPolicy: Parallel
+  # Replaces one pod at a time, and the next only when the readiness probe has passed.
+  updateStrategy: {type: RollingUpdate}
+  # Time for clients to find the restarted node before another one stops.
+  minReadySeconds: 5
+  selector:
+    matchLabels: {{- include "dmq.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "dmq.labels" . | nindent 8 }}
+      annotations:
+        checksum/settings: {{ print (include "dmq.settings" .) (.Files.Get "files/prepare.sh") | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # Time to move leaders to other nodes and to close the logs.
+      terminationGracePeriodSeconds: 60
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10092
+        runAsGroup: 10092
+        fsGroup: 10092
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "dmq.selector" . | nindent 14 }}
+        {{- if .Values.racks.enabled }}
+        - topologyKey: {{ .Values.racks.label }}
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{- include "dmq.selector" . | nindent 14 }}
+        {{- end }}
+      initContainers:
+        - name: prepare
+          {{- include "dmq.container" . | nindent 10 }}
+          command: [/bin/bash, /etc/dmq/chart/prepare.sh]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MACHINE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: MACHINE_ADDRESS
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            - name: DOMAIN
+              value: {{ include "dmq.domain" . }}
+            - name: VOTERS
+              value: {{ .Values.voters | quote }}
+            - name: PROTOCOL
+              value: {{ include "dmq.protocol" . }}
+            {{- if .Values.racks.enabled }}
+            - name: RACK_LABEL
+              value: {{ .Values.racks.label }}
+            {{- end }}
+            {{- if $external.type }}
+            - name: EXTERNAL_HOSTS
+              value: {{ join " " $external.hosts | quote }}
+            - name: EXTERNAL_TYPE
+              value: {{ $external.type }}
+            - name: EXTERNAL_PORT
+              value: {{ ternary $external.firstNodePort $external.port (eq $external.type "NodePort") | quote }}
+            {{- end }}
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          volumeMounts: {{- include "dmq.mounts" . | nindent 12 }}
+            - {name: chart, mountPath: /etc/dmq/chart, readOnly: true}
+            {{- if .Values.scram.enabled }}
+            - {name: users, mountPath: /etc/dmq/users, readOnly: true}
+            {{- end }}
+            {{- if .Values.racks.enabled }}
+            - {name: account, mountPath: /var/run/secrets/dmq, readOnly: true}
+            {{- end }}
+      containers:
+        - name: dmq
+          {{- include "dmq.container" . | nindent 10 }}
+          command: [dmq, server, --config, /run/dmq/server.properties]
+          env:
+            # For `kubectl exec POD -- dmq ...`.
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: DMQ_BOOTSTRAP
+              value: $(POD_NAME).{{ include "dmq.domain" . }}:9092
+            - name: DMQ_CONFIG
+              value: /run/dmq/client.properties
+            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: clients, containerPort: 9092}
+            - {name: nodes, containerPort: 9093}
+            {{- if $external.type }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
+          # After a crash, recovery of large logs takes up to 10 minutes before a node responds.
+          startupProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/live") | nindent 12 }}
+            periodSeconds: 10
+            failureThreshold: 6
+          # Passes once the node has found the quorum and its replicas are in sync.
+          readinessProbe: {{- include "dmq.probe" (dict "root" . "path" "/health/ready") | nindent 12 }}
+            periodSeconds: 5
+          volumeMounts: {{- include "dmq.mounts" . | nindent 12 }}
+      volumes:
+        - name: run
+          emptyDir: {medium: Memory, sizeLimit: 4Mi}
+        - name: chart
+          configMap:
+            name: {{ $name }}
+        {{- with .Values.tls.secretName }}
+        - name: tls
+          secret:
+            secretName: {{ . }}
+            defaultMode: 288
+        {{- end }}
+        {{- if .Values.scram.enabled }}
+        - name: users
+          secret:
+            secretName: {{ include "dmq.usersSecret" . }}
+            defaultMode: 288
+        {{- end }}
+        {{- if .Values.racks.enabled }}
+        # Only the first container can reach the API of Kubernetes.
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              - configMap:
+                  name: kube-root-ca.crt
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}
