@@ -51,7 +51,7 @@ static inline struct dmq_curl *dmq_curl(void) {
 // The libcurl of dmq's archive is Debian's, and other systems have their authorities in other places. It is
 // recognized by the file of authorities beside it, which is for systems that have none.
 static inline void dmq_web_find_authorities(void *library) {
-    // dlinfo and RTLD_DI_ORIGIN, which the headers declare only with _GNU_SOURCE. It writes up to PATH_MAX bytes.
+    // dlinfo and RTLD_DI_ORIGIN are declared only with _GNU_SOURCE. The call writes up to PATH_MAX bytes.
     int (*describe)(void *, int, void *);
     *(void **)&describe = dlsym(library, "dlinfo");
     const int origin = 6;

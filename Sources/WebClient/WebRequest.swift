@@ -7,7 +7,7 @@ public struct WebRequest: Sendable {
     public var headers = ["Accept: application/json"]
     /// For POST, a form unless a header names another type; nil: GET.
     public var content: [UInt8]?
-    /// A PEM file with the certificates of authorities; nil: those of the system.
+    /// A PEM file with the certificates of authorities; nil: those of the system, else those of the archive.
     public var authorities: String?
     var connectMilliseconds = 10_000
     public var totalMilliseconds = 10_000
