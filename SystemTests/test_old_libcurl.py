@@ -35,4 +35,4 @@ def test_metrics_are_exported_with_the_options_of_libcurl_7_61(system):
             assert f"{system.folder}/libcurl.so.4" in maps.read()
         assert broker.stop() == 0
         collector.shutdown()
-    assert "/v1/metrics" not in log.read_text()
+    assert "OTLP export failed" not in log.read_text()
