@@ -91,6 +91,15 @@ final class LogCleanerTests {
         #expect(!cleaner.isBusy(with: log.partition) && log.firstDirtyOffset == .zero)
     }
 
+    @Test("a lane without compacted logs may not pass while its last round has an outcome")
+    func passing() throws {
+        _ = try addLog("t", dirty: 50)
+        #expect(cleaner.pass(lane: 1))
+        cleaner.maintain(logs, lane: 0)
+        #expect(cleaner.runNext())
+        #expect(!cleaner.pass(lane: 0))
+    }
+
     @Test("asks for a checkpoint where a log waits for that only, and begins a second later")
     func checkpoint() throws {
         let log = try addLog("t", dirty: 0)
