@@ -1,4 +1,5 @@
 internal import Base
+public import ClusterRules
 internal import KafkaProtocol
 public import RecordFormat
 
@@ -44,6 +45,8 @@ public struct BrokerImage: Equatable, Sendable {
     public internal(set) var directories: [DirectoryID]
     /// The broker's cordoned log directories, which accept no new replicas (KIP-1066).
     public internal(set) var cordonedDirectories: [DirectoryID]
+    /// The broker's demotions. A new registration begins without any.
+    public internal(set) var standing: BrokerStanding
 
     /// The log directory in which new replicas are placed, if exactly one directory accepts new replicas (is
     /// not cordoned). Otherwise the value is `.unassigned`, and the broker chooses a directory itself.
@@ -82,6 +85,7 @@ public struct BrokerImage: Equatable, Sendable {
         isInControlledShutdown = record.inControlledShutdown
         directories = record.logDirs
         cordonedDirectories = record.cordonedLogDirs ?? []
+        standing = BrokerStandingField.read(record.unknownTaggedFields) ?? BrokerStanding()
     }
 
     /// The registration record that recreates this broker in a snapshot.
@@ -102,6 +106,9 @@ public struct BrokerImage: Equatable, Sendable {
             cordonedLogDirs: version.hasCordons && !cordonedDirectories.isEmpty ? cordonedDirectories : nil)
         if lastUnfencedEpoch < epoch {
             record.unknownTaggedFields = [LastUnfencedEpochField.make(lastUnfencedEpoch)]
+        }
+        if standing != BrokerStanding() {
+            record.unknownTaggedFields.append(BrokerStandingField.make(standing))
         }
         return record
     }
@@ -137,6 +144,9 @@ public struct BrokersImage: Equatable, Sendable {
         if record.inControlledShutdown > 0 { brokers.values[place].isInControlledShutdown = true }
         if !record.logDirs.isEmpty { brokers.values[place].directories = record.logDirs }
         if let cordoned = record.cordonedLogDirs { brokers.values[place].cordonedDirectories = cordoned }
+        if let standing = BrokerStandingField.read(record.unknownTaggedFields) {
+            brokers.values[place].standing = standing
+        }
     }
 
     private func place(

@@ -17,3 +17,18 @@ public enum Demotion: Hashable, Sendable {
     /// Only the replicas in this directory are affected.
     case disk(DirectoryID, DiskTrouble)
 }
+
+/// What a broker tells the controller in each heartbeat.
+public struct FaultReport: Hashable, Sendable {
+    /// The brokers that do not answer it, or answer that they have stepped down.
+    public var unreachablePeers: Set<Int32>
+    /// Its own log directories that are in trouble.
+    public var diskTroubles: [DirectoryID: DiskTrouble]
+
+    public init(unreachablePeers: Set<Int32> = [], diskTroubles: [DirectoryID: DiskTrouble] = [:]) {
+        self.unreachablePeers = unreachablePeers
+        self.diskTroubles = diskTroubles
+    }
+
+    public var isEmpty: Bool { unreachablePeers.isEmpty && diskTroubles.isEmpty }
+}

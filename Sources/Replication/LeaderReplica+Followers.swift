@@ -92,7 +92,9 @@ extension LeaderReplica {
     /// Whether a follower's broker is the one that is registered, and may lead: one that was started anew has
     /// to fetch again first, for its disk may have lost something (KIP-841, KIP-966).
     func mayJoin(_ follower: RemoteReplica) -> Bool {
-        guard let epoch = follower.brokerEpoch else { return false }
+        guard let epoch = follower.brokerEpoch, !assignment.barredReplicas.contains(follower.nodeID) else {
+            return false
+        }
         return context.brokerEpochs[follower.nodeID] == epoch
     }
 

@@ -34,8 +34,10 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     var watch = Watch.none
     /// DeleteRecords requests that wait for followers.
     var deletionWaiters = DeletionWaiters()
-    /// Set when the partition is led elsewhere or deleted; nothing is done any more.
+    /// Set when the partition is led elsewhere or deleted, or this broker has stepped down: nothing is done.
     private(set) var endReason: ReplicaError?
+    /// The end is not final.
+    private(set) var hasSteppedDown = false
     private lazy var observer = ObserverRelay(to: self)
 
     init(
@@ -62,6 +64,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         updateFollowers()
         beginWatch()
         advanceHighWatermark()
+        setSteppedDown(assignment.hasSteppedDown)
     }
 
     public var partition: TopicPartition { assignment.partition }
@@ -87,7 +90,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             assignment.minimumInSyncReplicas = new.minimumInSyncReplicas
             assignment.settings = new.settings
             assignment.isThrottledAsLeader = new.isThrottledAsLeader
+            assignment.barredReplicas = new.barredReplicas
         }
+        setSteppedDown(new.hasSteppedDown)
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
         if isSynced { log.requestSync() }
         if begins {
@@ -111,9 +116,24 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
 
     /// Ends the leadership: requests that wait are told `reason`.
     func end(_ reason: ReplicaError) {
-        guard endReason == nil else { return }
-        endReason = reason
+        guard endReason == nil || hasSteppedDown else { return }
+        hasSteppedDown = false
         log.observer = nil
+        refuseRequests(reason)
+    }
+
+    /// A leader that steps down refuses all requests, but keeps what it knows. It may turn out to lead still,
+    /// and must then go on counting the replicas that it has proposed for the in-sync replicas.
+    private func setSteppedDown(_ isDown: Bool) {
+        if isDown == hasSteppedDown { return }
+        hasSteppedDown = isDown
+        if isDown { return refuseRequests(.notLeader(partition)) }
+        endReason = nil
+        for index in followers.indices { followers[index].restartLag() }
+    }
+
+    private func refuseRequests(_ reason: ReplicaError) {
+        endReason = reason
         failProducers(above: Offset(-1), reason)
         wakeFetches()
         for done in deletionWaiters.removeWaiters(upTo: Offset(.max)) { done(.failure(reason)) }

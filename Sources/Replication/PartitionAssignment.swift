@@ -23,6 +23,10 @@ public struct PartitionAssignment: Sendable, Equatable {
     public var isThrottledAsLeader = false
     /// Whether this broker, while it is not in sync, fetches as `follower.replication.throttled.rate` allows.
     public var isThrottledAsFollower = false
+    /// Demoted replicas, which may not join the in-sync replicas.
+    public var barredReplicas: [Int32] = []
+    /// This broker is the leader, but is cut off and must not act as one.
+    public var hasSteppedDown = false
     /// By which the broker counts the traffic of the topic.
     public var topicNumber = 0
 

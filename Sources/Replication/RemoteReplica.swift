@@ -93,6 +93,12 @@ struct RemoteReplica {
         caughtUpTime = max(known, last ?? known)
     }
 
+    /// The leader has refused its fetches for a while, so its lag counts from the next tick.
+    mutating func restartLag() {
+        caughtUpTime = nil
+        mark = nil
+    }
+
     /// What was known does not hold any more: its broker was started anew.
     mutating func forget() { self = RemoteReplica(nodeID: nodeID) }
 }

@@ -114,6 +114,7 @@ public final class ReplicaManager {
         }
         let previous = role(of: partition)
         let step = RoleStep(assignedRole(assignment, nodeID), from: previous)
+        let hadSteppedDown = hasSteppedDown(from: partition)
         do throws(ReplicaError) {
             try carryOut(step, assignment, nodeID)
             postponed[partition] = nil
@@ -124,8 +125,17 @@ public final class ReplicaManager {
         var coordinators = step.coordinators
         if current == .offline { coordinators = previous == .leader || restarts ? .stop : .none }
         if current != .offline && restarts { coordinators = coordinators == .start ? .restart : .stop }
+        if hasSteppedDown(from: partition) {
+            coordinators = .stop
+        } else if hadSteppedDown && coordinators == .confirm {
+            coordinators = .start
+        }
         return RoleChange(
             partition: partition, previous: previous, current: current, coordinators: coordinators)
+    }
+
+    private func hasSteppedDown(from partition: TopicPartition) -> Bool {
+        if case .leader(let leader) = replicas[partition] { leader.hasSteppedDown } else { false }
     }
 
     private func topicID(of partition: TopicPartition) -> TopicID? {
@@ -298,6 +308,7 @@ public final class ReplicaManager {
             if let failure = leader.log.directory.failure {
                 throw .offline(partition, reason: "\(failure)")
             }
+            if leader.hasSteppedDown { throw .notLeader(partition) }
             try leader.checkEpoch(leaderEpoch)
             return leader
         case .follower: throw .notLeader(partition)

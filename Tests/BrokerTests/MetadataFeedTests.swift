@@ -17,6 +17,7 @@ import Testing
             case .image(let image, let offset):
                 self.changes.append("image of \(image.brokers.count) brokers to \(offset)")
             case .quorum(let state): self.changes.append("leader \(state.leaderID ?? -1)")
+            case .peers(let view): self.changes.append("silent \(view.silentPeers.sorted())")
             }
         }
     }

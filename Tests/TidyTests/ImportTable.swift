@@ -53,8 +53,10 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("Security", level: 2, ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
     ModuleRule("RaftConsensus", level: 2, ["Base"]),
     ModuleRule("KafkaProtocol", level: 2, ["Base", "Names", "RecordFormat"]),
-    ModuleRule("ClusterMetadata", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security"]),
-    ModuleRule("ClusterRules", level: 3, ["Base", "Names", "RecordFormat"]),
+    ModuleRule(
+        "ClusterMetadata", level: 3,
+        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
+    ModuleRule("ClusterRules", level: 2, ["Base", "Names", "RecordFormat"]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
         "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),

@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RaftController
 internal import RecordFormat
@@ -59,15 +60,19 @@ extension RegisterBroker: BrokerCommand {
 
 extension BrokerHeartbeat: BrokerCommand {
     func request(clusterID: String) -> BrokerHeartbeatRequest {
-        BrokerHeartbeatRequest(
+        var request = BrokerHeartbeatRequest(
             brokerID: brokerID, brokerEpoch: brokerEpoch, currentMetadataOffset: metadataOffset,
             wantFence: wantsFence, wantShutDown: wantsShutDown, offlineLogDirs: offlineDirectories,
             cordonedLogDirs: cordonedDirectories)
+        if !faults.isEmpty { request.unknownTaggedFields.append(FaultReportField.make(faults)) }
+        return request
     }
 
     func outcome(_ response: BrokerHeartbeatResponse) throws(CommandRefusal) -> Outcome {
         try CommandRefusal.check(response.errorCode)
-        return Outcome(isFenced: response.isFenced, mayShutDown: response.shouldShutDown)
+        var outcome = Outcome(isFenced: response.isFenced, mayShutDown: response.shouldShutDown)
+        outcome.tracksDemotions = TracksDemotionsField.isPresent(in: response.unknownTaggedFields)
+        return outcome
     }
 
     func submit(to host: ControllerHost, completion: @escaping (Result<Outcome, CommandRefusal>) -> Void) {

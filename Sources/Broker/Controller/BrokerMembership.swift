@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RaftController
@@ -34,9 +35,18 @@ final class BrokerMembership {
     private var isFenced = true
     /// The failed log directories that the controller knows of.
     private var reportedFailures: Set<DirectoryID> = []
+    private var faults = FaultReport()
+    /// The faults that the active controller knows of.
+    private var reportedFaults = FaultReport()
+    /// When the first heartbeat since the last answered one was sent, on the lane's clock.
+    private(set) var unansweredSince: UInt64?
+    /// Whether the controller that answered last knows of demotions.
+    private(set) var controllerTracksDemotions = true
 
     private static let registrationPause: Int64 = 1_000
     private static let shortPause: Int64 = 20
+    /// Before a report of faults is sent again: a new controller is active some milliseconds after its election.
+    private static let reportPause: Int64 = 100
 
     init(_ core: LaneCore, _ client: any ControllerClient) {
         self.core = core
@@ -125,7 +135,8 @@ final class BrokerMembership {
 
     private func scheduleHeartbeat() {
         if let timer { core.lane.cancel(timer) }
-        let interval = Int64(core.settings[BrokerSettings.heartbeatMilliseconds])
+        var interval = Int64(core.settings[BrokerSettings.heartbeatMilliseconds])
+        if faults != reportedFaults { interval = min(interval, Self.reportPause) }
         timer = core.lane.schedule(afterMilliseconds: interval) { [weak self] in
             self?.timer = nil
             self?.sendHeartbeat()
@@ -133,7 +144,27 @@ final class BrokerMembership {
     }
 
     /// Sends a heartbeat at once when the controller changes.
-    func controllerFound() { if state == .serving || state == .leaving { sendHeartbeat() } }
+    func controllerFound() {
+        reportedFaults = FaultReport()
+        checkContact()
+    }
+
+    /// Sends a heartbeat out of turn, unless one is on its way.
+    func checkContact() { if state == .serving || state == .leaving { sendHeartbeat() } }
+
+    /// Replaces the log directories that are in trouble. The controller learns of a change at once.
+    func report(diskTroubles: [DirectoryID: DiskTrouble]) {
+        if diskTroubles == faults.diskTroubles { return }
+        faults.diskTroubles = diskTroubles
+        checkContact()
+    }
+
+    /// Replaces the brokers that this one cannot reach. The controller learns of a change at once.
+    func report(unreachablePeers: Set<Int32>) {
+        if unreachablePeers == faults.unreachablePeers { return }
+        faults.unreachablePeers = unreachablePeers
+        checkContact()
+    }
 
     /// Whether the controller knows that a log directory has failed. A single node is its own controller.
     func hasReported(failureOf directory: DirectoryID?) -> Bool {
@@ -152,11 +183,19 @@ final class BrokerMembership {
         let failures = core.directoryIDs { $0.failure != nil }
         heartbeat.offlineDirectories = failures
         heartbeat.cordonedDirectories = core.directoryIDs { core.logs.cordonedPaths.contains($0.path) }
+        let sentFaults = faults
+        heartbeat.faults = sentFaults
+        unansweredSince = unansweredSince ?? core.lane.now
         // Not retried: the next heartbeat is the next attempt.
         client.send(heartbeat, milliseconds: 0) { [weak self] result in
             guard let self else { return }
             awaitsHeartbeatAnswer = false
-            if case .success = result { reportedFailures = Set(failures) }
+            if case .success(let outcome) = result {
+                reportedFailures = Set(failures)
+                reportedFaults = sentFaults
+                unansweredSince = nil
+                controllerTracksDemotions = outcome.tracksDemotions
+            }
             handleHeartbeatResult(result)
         }
     }

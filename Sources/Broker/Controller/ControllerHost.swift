@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
@@ -23,6 +24,8 @@ enum ControllerRoute {
 /// | `LocalQuorumMember` | takes part in the metadata quorum |
 /// | `MetadataFeed` | hands committed metadata to the lanes |
 /// | `BrokerMembership` | registers this broker and sends its heartbeats |
+/// | `PeerWatch` | finds brokers that do not answer, and whether this one is cut off |
+/// | `BrokerDemotions` | keeps leaderships away from faulty brokers, while this node is the active controller |
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
 /// | `DelegationTokenUpkeep` | removes expired delegation tokens, while this node is the active controller |
@@ -35,6 +38,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     let feed: MetadataFeed
     private let mutations: MutationQuotas
     private(set) lazy var fencing = BrokerFencing(core, quorumMember)
+    private lazy var demoter = BrokerDemotions(core, quorumMember)
+    private lazy var peerWatch = PeerWatch(core, self)
     private(set) lazy var upkeep = PartitionUpkeep(core, quorumMember)
     private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)
     private(set) lazy var membership = BrokerMembership(core, self)
@@ -46,6 +51,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     var controller: Controller { quorumMember.controller }
     var image: MetadataImage { controller.image }
     var committedOffset: Offset { controller.committedOffset }
+    /// The brokers that are demoted, also while they are on probation. Every node knows them.
+    var demotions: [Int32: [Demotion]] { image.demotions }
 
     /// Opens the metadata log.
     /// - Parameter endpoints: where the other members of the quorum reach this node.
@@ -101,6 +108,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         checkMinimumInSync()
         tokenUpkeep.begin()
         if image.brokers.sorted.contains(where: { $0.id != core.nodeID }) { meetOthers() }
+        if !quorumMember.isAlone { peerWatch.begin() }
     }
 
     /// Another node is known or expected: from now on this one sends heartbeats and watches those of others.
@@ -110,6 +118,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         quorumMember.isAlone = false
         quorumMember.updateTimer()
         membership.continueWithOthers()
+        peerWatch.begin()
         if controller.isActive { beginToLead() }
     }
 
@@ -121,12 +130,14 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
 
     private func endLeading() {
         fencing.end()
+        demoter.end()
         upkeep.end()
         tokenUpkeep.end()
     }
 
     func stop() {
         membership.end()
+        peerWatch.end()
         endLeading()
         feed.stop()
         quorumMember.stop()
@@ -233,6 +244,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         } completion: { [self] result in
             guard case .success(let outcome) = result else { return completion(result) }
             fencing.noteHeartbeat(of: heartbeat.brokerID)
+            demoter.note(heartbeat.faults, of: heartbeat.brokerID)
             guard outcome.mayShutDown else { return completion(result) }
             controller.submit(FenceBroker(brokerID: heartbeat.brokerID)) { _ in completion(result) }
         }

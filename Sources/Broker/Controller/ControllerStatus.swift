@@ -1,4 +1,5 @@
 internal import ClusterMetadata
+internal import ClusterRules
 internal import RaftController
 
 /// The status of a broker, as the controller knows it.
@@ -30,6 +31,14 @@ public struct ControllerStatus: Sendable {
     public let brokerCount: Int
     /// Registered brokers that are not taken for alive.
     public let fencedBrokerCount: Int
+    /// Brokers that are demoted, as a whole or with a log directory.
+    public let demotedBrokerCount: Int
+    /// The recent faults of this node's broker; 0 if it is not demoted.
+    public let ownFaultCount: Int
+    /// Whether this node's broker has stepped down as a leader, because it is cut off.
+    public let isCutOff: Bool
+    /// The active brokers that do not answer this node.
+    public let silentPeerCount: Int
     public let topicCount: Int
     public let partitionCount: Int
     /// The levels of the features that are on, without `kraft.version`.
@@ -39,6 +48,8 @@ public struct ControllerStatus: Sendable {
 extension ControllerHost {
     var status: ControllerStatus {
         let image = controller.image
+        let demoted = demotions
+        let faultCount = demoted[core.nodeID] == nil ? nil : image.brokers[core.nodeID]?.standing.faultCount
         return ControllerStatus(
             leaderID: controller.leaderID ?? -1,
             leaderAddress: controller.leaderID.flatMap { quorumMember.address(ofController: $0) }.map {
@@ -49,7 +60,10 @@ extension ControllerHost {
             epoch: controller.epoch.rawValue,
             committedOffset: controller.committedOffset.rawValue, endOffset: controller.endOffset.rawValue,
             failure: controller.failure, brokerCount: image.brokers.count,
-            fencedBrokerCount: image.brokers.sorted.count(where: \.isFenced), topicCount: image.topics.count,
+            fencedBrokerCount: image.brokers.sorted.count(where: \.isFenced),
+            demotedBrokerCount: demoted.count, ownFaultCount: Int(faultCount ?? 0),
+            isCutOff: core.peerView.isCutOff, silentPeerCount: core.peerView.silentPeers.count,
+            topicCount: image.topics.count,
             partitionCount: image.topics.partitionCount, features: image.features)
     }
 

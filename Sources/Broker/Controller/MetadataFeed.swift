@@ -9,6 +9,7 @@ enum MetadataChange: Sendable {
     /// All metadata, which replace those that the lane has.
     case image(MetadataImage, upTo: Offset)
     case quorum(QuorumState)
+    case peers(PeerView)
 }
 
 /// The metadata at the moment when the lanes begin. Recovery of the logs may have taken long.
@@ -73,6 +74,8 @@ final class MetadataFeed {
         quorum = state
         tell(.quorum(state))
     }
+
+    func publish(_ view: PeerView) { tell(.peers(view)) }
 
     /// Calls `done` once: when this node has the metadata up to `offset`, or after so many milliseconds.
     func wait(for offset: Offset, atMost milliseconds: Int64, _ lane: Lane, _ done: @escaping () -> Void) {

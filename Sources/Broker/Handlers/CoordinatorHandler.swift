@@ -80,7 +80,7 @@ enum CoordinatorHandler {
         guard let partition = context.core.coordinatorPartition(of: key, topic: name),
             let topic = context.core.metadata.topics[name]
         else { return refusal(key, .coordinatorNotAvailable) }
-        let leader = topic.partitions[Int(partition.partition)].leader
+        let leader = context.core.advertisedLeader(of: topic.partitions[Int(partition.partition)])
         guard let broker = MetadataHandler.endpoints(context).first(where: { $0.id == leader }) else {
             return refusal(key, .coordinatorNotAvailable)
         }
@@ -96,6 +96,11 @@ enum CoordinatorHandler {
     private static func respond(
         _ coordinators: [FindCoordinatorResponse.Coordinator], _ context: RequestContext
     ) {
+        if context.core.peerView.isCutOff {
+            context.sendAwayIfStuck(
+                withholdsLeader: coordinators.contains { $0.errorCode == .coordinatorNotAvailable },
+                namesThisBroker: coordinators.contains { $0.nodeID == context.core.nodeID })
+        }
         if context.version >= 4 {
             return context.respond(FindCoordinatorResponse(coordinators: coordinators))
         }

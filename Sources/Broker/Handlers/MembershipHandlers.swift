@@ -66,6 +66,7 @@ enum MembershipHandlers {
             wantsShutDown: request.wantShutDown)
         command.offlineDirectories = request.offlineLogDirs
         command.cordonedDirectories = request.cordonedLogDirs
+        command.faults = FaultReportField.read(request.unknownTaggedFields)
         (context.connection.context as? ConnectionState)?.heartbeatBrokerID = request.brokerID
         let lane = context.core.lane
         context.broker.controller.perform { [command] host in
@@ -83,10 +84,11 @@ enum MembershipHandlers {
     ) {
         switch result {
         case .success(let outcome):
-            context.respond(
-                BrokerHeartbeatResponse(
-                    isCaughtUp: request.currentMetadataOffset.rawValue > request.brokerEpoch,
-                    isFenced: outcome.isFenced, shouldShutDown: outcome.mayShutDown))
+            var response = BrokerHeartbeatResponse(
+                isCaughtUp: request.currentMetadataOffset.rawValue > request.brokerEpoch,
+                isFenced: outcome.isFenced, shouldShutDown: outcome.mayShutDown)
+            response.unknownTaggedFields = [TracksDemotionsField.make()]
+            context.respond(response)
         case .failure(let refusal):
             note(refusal, context)
             context.respond(BrokerHeartbeatResponse(errorCode: refusal.code))

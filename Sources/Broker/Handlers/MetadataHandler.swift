@@ -191,6 +191,12 @@ enum MetadataHandler {
         if request.includeClusterAuthorizedOperations && (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = context.authorizedClusterOperations
         }
+        if context.core.peerView.isCutOff {
+            let leaders = Set(topics.flatMap { $0.partitions.map(\.leaderID) })
+            context.sendAwayIfStuck(
+                withholdsLeader: leaders.contains(PartitionImage.noLeader),
+                namesThisBroker: leaders.contains(context.core.nodeID))
+        }
         context.respond(response, pausingAtLeast: milliseconds)
     }
 
@@ -224,9 +230,10 @@ enum MetadataHandler {
     ) -> MetadataResponse.MetadataResponseTopic {
         let brokers = context.core.metadata.brokers
         let partitions = topic.partitions.enumerated().map { number, partition in
-            MetadataResponse.MetadataResponsePartition(
-                errorCode: partition.leader < 0 ? .leaderNotAvailable : .none,
-                partitionIndex: Int32(number), leaderID: partition.leader,
+            let leader = context.core.advertisedLeader(of: partition)
+            return MetadataResponse.MetadataResponsePartition(
+                errorCode: leader < 0 ? .leaderNotAvailable : .none,
+                partitionIndex: Int32(number), leaderID: leader,
                 leaderEpoch: partition.leaderEpoch, replicaNodes: partition.replicas,
                 inSyncReplicasNodes: partition.inSyncReplicas,
                 offlineReplicas: partition.replicas.filter { brokers[$0]?.isFenced ?? true })
@@ -295,6 +302,7 @@ enum MetadataHandler {
     private static let controllerEndpoints: Int8 = 2
 
     private static func describeCluster(_ request: DescribeClusterRequest, _ context: RequestContext) {
+        if let response = PeerPing.response(to: request, context.core) { return context.respond(response) }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
             let error = ErrorCode.unsupportedEndpointType

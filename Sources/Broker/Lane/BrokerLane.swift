@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -56,6 +57,8 @@ final class BrokerLane: @unchecked Sendable {
     private var wokenFetches = Backlog<FetchOperation>()
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
+    /// The demotions that the replicas know of, by node ID.
+    private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
 
     /// What a node has once and its lanes share.
     struct Shared {
@@ -190,6 +193,7 @@ final class BrokerLane: @unchecked Sendable {
         updateBrokers()
         for service in services { service.begin() }
         for topic in image.topics.all { applyAll(topic) }
+        followDemotions()
         hasBegun = true
     }
 
@@ -198,7 +202,18 @@ final class BrokerLane: @unchecked Sendable {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
         case .image(let image, let offset): follow(core.replaceMetadata(image, upTo: offset))
         case .quorum(let state): core.quorum = state
+        case .peers(let view): follow(view)
         }
+    }
+
+    private func follow(_ view: PeerView) {
+        let before = core.peerView
+        core.peerView = view
+        // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
+        for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
+            core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
+        }
+        if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions { applyLed() }
     }
 
     private func updateSettings() {
@@ -237,7 +252,10 @@ final class BrokerLane: @unchecked Sendable {
         for resource in resources where resource.type == .topic {
             if let topic = metadata.topics[resource.name] { applyAll(topic) }
         }
-        if !delta.changedBrokers.isEmpty { core.lostBrokers.brokersChanged(metadata.brokers) }
+        if !delta.changedBrokers.isEmpty {
+            core.lostBrokers.brokersChanged(metadata.brokers)
+            followDemotions()
+        }
         for service in services { service.metadataChanged(delta) }
     }
 
@@ -257,6 +275,24 @@ final class BrokerLane: @unchecked Sendable {
     private func applyAll(_ topic: TopicImage) {
         var settings: ReplicaSettings?
         for number in topic.partitions.indices { apply(topic, Int32(number), &settings) }
+    }
+
+    /// Updates the partitions that this broker leads, although their own metadata are the same.
+    private func applyLed() {
+        for topic in core.metadata.topics.all {
+            var settings: ReplicaSettings?
+            for number in topic.partitions.indices where topic.partitions[number].leader == core.nodeID {
+                apply(topic, Int32(number), &settings)
+            }
+        }
+    }
+
+    private func followDemotions() {
+        let demoted = core.metadata.brokers.sorted.filter { !$0.standing.entries.isEmpty }
+        let current = Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries) })
+        if current == demotions { return }
+        demotions = current
+        applyLed()
     }
 
     /// Has the replica of a partition, if this broker has or had one, follow the metadata.
@@ -285,6 +321,11 @@ final class BrokerLane: @unchecked Sendable {
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.topicNumber = topicNumber
+        assignment.hasSteppedDown = core.hasSteppedDown(from: image)
+        if image.leader == core.nodeID, core.peerView.honorsDemotions {
+            assignment.barredReplicas = core.metadata.barredReplicas(
+                of: image, minimum: assignment.neededInSyncReplicas)
+        }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
         logEnds.note(partition, image)

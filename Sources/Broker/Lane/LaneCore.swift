@@ -30,6 +30,7 @@ final class LaneCore: @unchecked Sendable {
     /// The broker's settings: configured ones, overridden by those in the metadata.
     private(set) var settings: SettingValues
     var quorum = QuorumState()
+    var peerView = PeerView()
     var departures = BrokerDepartures()
     let lostBrokers: LostBrokers
     /// Compacts logs; nil while compaction is switched off.

@@ -109,6 +109,20 @@ extension NodeMetrics {
         writer.write(
             "dmq_controller_fenced_brokers", .gauge, "registered brokers that do not take part",
             controller.fencedBrokerCount)
+        writer.write(
+            "dmq_controller_demoted_brokers", .gauge,
+            "brokers that get no leaderships because they are or were unreachable, slow or full",
+            controller.demotedBrokerCount)
+        writer.write(
+            "dmq_broker_demotion_faults", .gauge,
+            "while this broker is demoted: how many faults it has had in a row; otherwise 0",
+            controller.ownFaultCount)
+        writer.write(
+            "dmq_broker_silent_peers", .gauge, "active brokers that do not answer this one",
+            controller.silentPeerCount)
+        writer.write(
+            "dmq_broker_cut_off", .gauge, "1 while this broker is cut off and has stepped down as a leader",
+            controller.isCutOff ? 1 : 0)
         writer.write("dmq_controller_topics", .gauge, "topics of the cluster", controller.topicCount)
         writer.write(
             "dmq_controller_partitions", .gauge, "partitions of the cluster", controller.partitionCount)

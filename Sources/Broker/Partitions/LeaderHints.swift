@@ -22,7 +22,8 @@ struct LeaderHints {
 
     /// The leader of a partition that the client takes for led here.
     mutating func leader(of partition: TopicPartition) -> PartitionImage? {
-        guard isSupported, let image = context.core.image(of: partition), image.leader >= 0
+        guard isSupported, let image = context.core.image(of: partition),
+            context.core.advertisedLeader(of: image) >= 0
         else { return nil }
         leaders.insert(image.leader)
         return image

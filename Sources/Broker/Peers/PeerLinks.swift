@@ -33,6 +33,8 @@ final class PeerLinks {
         case ownRecords
         /// Questions whether a node is there.
         case probes
+        /// The regular pings of `PeerWatch`.
+        case pings
         /// Fetches of followers, which wait for new records.
         case replicaFetches
         /// Fetches of followers that only report their progress and are answered at once.
@@ -45,7 +47,7 @@ final class PeerLinks {
             switch self {
             case .metadataLog, .elections, .voters, .membership, .commands: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
-                .waiting:
+                .pings, .waiting:
                 false
             }
         }

@@ -11,6 +11,8 @@ final class ConnectionState {
     var heartbeatBrokerID: Int32?
     /// The client has sent a Metadata request on this connection.
     var hasAskedForMetadata = false
+    /// Since when its responses lack leaders because this broker has stepped down, on the lane's clock.
+    var lacksLeadersSince: UInt64?
     /// From ApiVersions; kept only for the metrics of clients.
     var software: (name: String, version: String)?
     var clientInstance: ClientInstance?

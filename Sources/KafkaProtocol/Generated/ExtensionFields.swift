@@ -3,6 +3,24 @@
 
 public import RecordFormat
 
+/// In `BrokerRegistrationChangeRecord`: The demotions of the broker, which replace its previous ones: see
+/// `BrokerStanding`.
+/// In `RegisterBrokerRecord`: The demotions of the broker, which replace its previous ones: see
+/// `BrokerStanding`.
+public enum BrokerStandingField {
+    public static let tag: UInt32 = 10010
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
+    }
+}
+
 /// In `OffsetFetchResponse.OffsetFetchResponsePartitions`: When the offset was committed, in milliseconds
 /// since 1970, if the request asked for it.
 public enum CommitTimeField {
@@ -39,6 +57,22 @@ public enum CommitTimeQuestionField {
 /// none.
 public enum CrashedReplicasField {
     public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
+    }
+}
+
+/// In `BrokerHeartbeatRequest`: The brokers that this one cannot reach, and its log directories in trouble:
+/// see `FaultReport`.
+public enum FaultReportField {
+    public static let tag: UInt32 = 10010
 
     /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
     public static func make(bytes: [UInt8]) -> UnknownTaggedField {
@@ -196,6 +230,22 @@ public enum OtherPrincipalField {
     }
 }
 
+/// In `DescribeClusterRequest`: A broker asks whether another one is there: its node ID, and the offset
+/// after its last metadata record. The response lists no brokers.
+public enum PeerPingField {
+    public static let tag: UInt32 = 10010
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `ListOffsetsResponse.ListOffsetsPartitionResponse`: For the replica ID -2: the size of the log and
 /// what retention deletes next, see `RetentionReport`.
 public enum RetentionReportField {
@@ -209,6 +259,38 @@ public enum RetentionReportField {
     /// Nil without the field.
     public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
         fields.numbers(tag: tag)
+    }
+}
+
+/// In `DescribeClusterResponse`: In the response to a ping: metadata that the sender lacks have fenced or
+/// demoted it.
+public enum SenderDeposedField {
+    public static let tag: UInt32 = 10011
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `DescribeClusterResponse`: In the response to a ping: the responding broker has stepped down as a
+/// leader.
+public enum SteppedDownField {
+    public static let tag: UInt32 = 10010
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
     }
 }
 
@@ -241,6 +323,21 @@ public enum SyncedEpochField {
     /// Nil without the field.
     public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
         fields.number(tag: tag)
+    }
+}
+
+/// In `BrokerHeartbeatResponse`: The controller demotes brokers, and ends their demotions.
+public enum TracksDemotionsField {
+    public static let tag: UInt32 = 10010
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
     }
 }
 

@@ -108,6 +108,7 @@ public struct AlterPartition: ControllerCommand {
                 else { throw CommandRefusal(.invalidRequest, "the partition is named more than once") }
                 let (topic, before) = try partition(change, image)
                 try check(change, before, image)
+                try checkDemotions(change, before, rules[topic.name], image)
                 let record = transition(change, before, rules[topic.name], image).record()
                 if let record { records.append(.partitionChange(record)) }
                 let after = record.map { before.applying($0) } ?? before
@@ -200,6 +201,18 @@ public struct AlterPartition: ControllerCommand {
                     .ineligibleReplica,
                     "broker \(id) is fenced, stopping or was restarted, or its directory is offline")
             }
+        }
+    }
+
+    /// Refuses to add a demoted replica that is not needed. Leaders that know of the demotion do not ask.
+    private func checkDemotions(
+        _ change: Change, _ partition: PartitionImage, _ rules: ReplicationRules.Topic, _ image: MetadataImage
+    ) throws(CommandRefusal) {
+        if change.report != nil { return }
+        let minimum = partition.minimumInSyncReplicas(rules.minimumInSyncReplicas)
+        let barred = image.barredReplicas(of: partition, minimum: minimum)
+        if let id = barred.first(where: change.inSyncReplicas.keys.contains) {
+            throw CommandRefusal(.ineligibleReplica, "broker \(id) is demoted")
         }
     }
 

@@ -11,6 +11,8 @@ public struct BalanceLeaders: ControllerCommand {
         public let count: Int
         /// Whether more partitions need a change. If so, submit the command again immediately.
         public let hasMore: Bool
+        /// The partitions whose preferred leader is the restored broker, but is not in sync yet.
+        public internal(set) var waitingCount = 0
     }
 
     /// The maximum partitions that one command changes, as in Kafka. This keeps clients from losing all their
@@ -23,6 +25,15 @@ public struct BalanceLeaders: ControllerCommand {
     /// more than this percentage of the partitions for which it is the preferred leader.
     public var imbalancePercentage: Int
 
+    /// If set, this broker gets all its leaderships back, and no other does.
+    private var restored: Int32?
+
+    /// For a broker whose demotion has ended.
+    public init(restoring brokerID: Int32) {
+        self.init()
+        restored = brokerID
+    }
+
     public init(restoresPreferredLeaders: Bool = true, imbalancePercentage: Int = 10) {
         self.restoresPreferredLeaders = restoresPreferredLeaders
         self.imbalancePercentage = imbalancePercentage
@@ -31,7 +42,8 @@ public struct BalanceLeaders: ControllerCommand {
     public func decide(
         _ image: MetadataImage, _ context: inout DecisionContext
     ) throws(CommandRefusal) -> Decision<Outcome> {
-        let owed = restoresPreferredLeaders ? brokersOwedLeaderships(image) : []
+        let owed: Set<Int32> =
+            restored.map { [$0] } ?? (restoresPreferredLeaders ? brokersOwedLeaderships(image) : [])
         let changes = PartitionChanges.find(image, context.policy) { partition in
             partition.leader == PartitionImage.noLeader || !partition.removingReplicas.isEmpty
                 || Self.isMisplaced(partition, owed)
@@ -42,10 +54,16 @@ public struct BalanceLeaders: ControllerCommand {
         let elections = changes.filter { record in
             if case .partitionChange(let change) = record { change.leader >= 0 } else { false }
         }
-        return Decision(
-            Outcome(
-                count: min(elections.count, Self.maximumCount), hasMore: elections.count > Self.maximumCount),
-            records: Array(elections.prefix(Self.maximumCount)))
+        var outcome = Outcome(
+            count: min(elections.count, Self.maximumCount), hasMore: elections.count > Self.maximumCount)
+        if let restored {
+            for topic in image.topics.all {
+                outcome.waitingCount += topic.partitions.count {
+                    $0.replicas.first == restored && !$0.inSyncReplicas.contains(restored)
+                }
+            }
+        }
+        return Decision(outcome, records: Array(elections.prefix(Self.maximumCount)))
     }
 
     private static func isMisplaced(_ partition: PartitionImage, _ owed: Set<Int32>) -> Bool {

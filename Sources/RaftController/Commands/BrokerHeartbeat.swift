@@ -1,4 +1,5 @@
 public import ClusterMetadata
+public import ClusterRules
 internal import KafkaProtocol
 public import RecordFormat
 
@@ -10,6 +11,8 @@ public struct BrokerHeartbeat: ControllerCommand {
         public let isFenced: Bool
         /// Whether the broker may stop: it leads no partition that another broker could take over.
         public let mayShutDown: Bool
+        /// False if the controller is Kafka's, or of a release without demotions.
+        public var tracksDemotions = true
 
         public init(isFenced: Bool, mayShutDown: Bool) {
             self.isFenced = isFenced
@@ -29,6 +32,8 @@ public struct BrokerHeartbeat: ControllerCommand {
     public var offlineDirectories: [DirectoryID] = []
     /// The broker's log directories that take no new replicas (KIP-1066); nil if not reported.
     public var cordonedDirectories: [DirectoryID]?
+    /// For `DemotionJudge`; the command itself ignores it.
+    public var faults = FaultReport()
 
     public init(
         brokerID: Int32, brokerEpoch: Int64, metadataOffset: Offset = Offset(Int64.max),

@@ -228,15 +228,20 @@ public struct CreateTopics: MutatingCommand {
 /// Builds and validates new partitions, for `CreateTopics` and `CreatePartitions`.
 enum NewPartition {
     /// Returns the record that creates a partition. All replicas on active brokers start in sync, because all
-    /// logs are still empty.
+    /// logs are still empty. Demoted ones join later if they are needed.
     static func record(
         _ topicID: TopicID, _ number: Int32, replicas: [Int32], _ image: MetadataImage
     ) -> PartitionRecord {
-        let active = replicas.filter { image.brokers[$0]?.isActive ?? false }
+        func condition(_ replica: Int32) -> ReplicaCondition {
+            image.condition(of: replica, in: image.brokers[replica]?.defaultDirectory)
+        }
+        let active = ReplicaCondition.keptInSync(
+            replicas.filter { image.brokers[$0]?.isActive ?? false }, minimum: 1, condition)
+        let leader = active.min { condition($0) < condition($1) }
         return PartitionRecord(
             partitionID: number, topicID: topicID, replicas: replicas,
             inSyncReplicas: active.isEmpty ? Array(replicas.prefix(1)) : active,
-            leader: active.first ?? PartitionImage.noLeader, leaderEpoch: LeaderEpoch(0),
+            leader: leader ?? PartitionImage.noLeader, leaderEpoch: LeaderEpoch(0),
             partitionEpoch: 0,
             directories: image.metadataVersion.hasDirectories
                 ? replicas.map { image.brokers[$0]?.defaultDirectory ?? .unassigned } : [])

@@ -88,7 +88,7 @@ public struct ElectLeaders: ControllerCommand {
         throw type == .preferred
             ? CommandRefusal(
                 .preferredLeaderNotAvailable,
-                "the preferred replica, \(preferred), is not in sync, or its broker is not active")
+                "the preferred replica, \(preferred), is not in sync, or its broker is not active or demoted")
             : CommandRefusal(
                 .eligibleLeadersNotAvailable, "none of its replicas, \(partition.replicas), is active")
     }

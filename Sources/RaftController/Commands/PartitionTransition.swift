@@ -1,4 +1,5 @@
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 
@@ -16,6 +17,9 @@ internal import RecordFormat
 /// 3. If all active replicas in the ELR have crashed: the one with the longest log (`LogComparison`).
 /// 4. If ISR and ELR are empty: the last leader. It may lack committed records.
 /// 5. If `election` is `unclean`: any replica. It may lack committed records too.
+///
+/// Rules 1, 2 and 5 consider only the replicas in the best `ReplicaCondition`, so a demoted replica leads only
+/// if no better one can. It also leaves the ISR if enough better ones remain.
 struct PartitionTransition {
     enum Election {
         /// Keeps the current leader if it can still lead.
@@ -107,7 +111,8 @@ struct PartitionTransition {
     func record() -> PartitionChangeRecord? {
         // Only active replicas can complete a reassignment: an inactive broker may have lost its records.
         var next = reassignment.completed(inSync: inSyncReplicas.filter(isActive))
-        var complete = completeReplicas(next, inSync: next.replicas.filter(inSyncReplicas.contains))
+        var complete = completeReplicas(
+            next, inSync: withoutDemoted(next.replicas.filter(inSyncReplicas.contains), next))
         let choice = choose(next, complete)
         if choice.isKept {
             let inSync = next.replicas.filter { complete.inSync.contains($0) || $0 == choice.leader }
@@ -126,9 +131,43 @@ struct PartitionTransition {
         return replica != departing && image.canLead(replica, partition)
     }
 
-    private func completeReplicas(_ next: Reassignment, inSync: [Int32]) -> CompleteReplicas {
-        let minimum = PartitionImage.minimumInSyncReplicas(
+    private func condition(_ replica: Int32) -> ReplicaCondition {
+        let isMoved = newDirectory?.replica == replica
+        return image.condition(
+            of: replica, in: isMoved ? newDirectory?.directory : partition.directory(of: replica))
+    }
+
+    /// Those of the replicas that are in the best condition, in their order.
+    private func fittest(_ replicas: [Int32]) -> [Int32] {
+        let best = replicas.lazy.map(condition).min()
+        return replicas.filter { condition($0) == best }
+    }
+
+    private func minimumInSync(_ next: Reassignment) -> Int {
+        PartitionImage.minimumInSyncReplicas(
             rules.minimumInSyncReplicas, replicas: next.replicas.count, adding: next.adding.count)
+    }
+
+    private func withoutDemoted(_ inSync: [Int32], _ next: Reassignment) -> [Int32] {
+        guard inSync.contains(where: { condition($0) > .onProbation }) else { return inSync }
+        // No follower can catch up with such a leader. An eligible one takes over, as if it were fenced.
+        if inSync.count == 1, condition(inSync[0]) >= .hanging, hasFitEligibleLeader(next) { return [] }
+        let kept = ReplicaCondition.keptInSync(
+            inSync.filter(isActive), minimum: minimumInSync(next), condition)
+        return inSync.filter { kept.contains($0) || !isActive($0) }
+    }
+
+    private func hasFitEligibleLeader(_ next: Reassignment) -> Bool {
+        guard rules.tracksEligibleLeaders, !forgetsEligibleLeaders, loss == nil else { return false }
+        return partition.eligibleLeaders.contains { replica in
+            next.replicas.contains(replica) && isActive(replica) && condition(replica) <= .resting
+                && !inSyncReplicas.contains(replica)
+                && !partition.crashedReplicas.contains { $0.nodeID == replica }
+        }
+    }
+
+    private func completeReplicas(_ next: Reassignment, inSync: [Int32]) -> CompleteReplicas {
+        let minimum = minimumInSync(next)
         if rules.tracksEligibleLeaders, inSync.count >= minimum {
             return CompleteReplicas(inSync: inSync, eligible: [])
         }
@@ -171,11 +210,12 @@ struct PartitionTransition {
             complete.mayLead(replica) && isActive(replica) && !crashed.includes(replica)
         }
         let present = partition.leader
-        if election == .preferred, let first = next.replicas.first, isCandidate(first) {
+        let candidates = fittest(next.replicas.filter(isCandidate))
+        if election == .preferred, let first = next.replicas.first, candidates.contains(first) {
             return Choice(leader: first)
         }
-        if isCandidate(present) { return Choice(leader: present) }
-        if let first = next.replicas.first(where: isCandidate) { return Choice(leader: first) }
+        if candidates.contains(present) { return Choice(leader: present) }
+        if let first = candidates.first { return Choice(leader: first) }
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {
             return Choice(leader: present, isKept: true)
         }
@@ -188,7 +228,7 @@ struct PartitionTransition {
         {
             return Choice(leader: last, isUnclean: true)
         }
-        if election == .unclean, let any = next.replicas.first(where: isActive) {
+        if election == .unclean, let any = fittest(next.replicas.filter(isActive)).first {
             return Choice(leader: any, isUnclean: true)
         }
         return Choice()

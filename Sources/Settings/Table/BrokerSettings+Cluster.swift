@@ -39,6 +39,14 @@ extension BrokerSettings {
     public static let sessionMilliseconds = BrokerSetting<Int>(
         "broker.session.timeout.ms", default: 9000, .atLeast(1), .milliseconds,
         meaning: "the controller fences a broker that sends no heartbeat for this many milliseconds")
+    public static let silenceMilliseconds = BrokerSetting<Int>(
+        "dmq.broker.silence.timeout.ms", default: 1500, .atLeast(0), .milliseconds,
+        meaning: "a broker that does not answer other brokers for this many milliseconds loses its"
+            + " leaderships; 0: only when it is fenced")
+    public static let probationMilliseconds = BrokerSetting<Int>(
+        "dmq.broker.probation.ms", default: 30_000, .atLeast(0), .milliseconds,
+        meaning: "milliseconds for which a demoted broker must be well before it leads again; doubles with"
+            + " each further fault, up to 16 times")
     public static let registrationMilliseconds = BrokerSetting<Int>(
         "initial.broker.registration.timeout.ms", default: 60_000, .atLeast(1), .milliseconds,
         meaning:
@@ -140,6 +148,7 @@ extension BrokerSettings {
             quorumFetchMilliseconds.descriptor, quorumRequestMilliseconds.descriptor,
             quorumRetryMilliseconds.descriptor, quorumLingerMilliseconds.descriptor,
             heartbeatMilliseconds.descriptor, sessionMilliseconds.descriptor,
+            silenceMilliseconds.descriptor, probationMilliseconds.descriptor,
             registrationMilliseconds.descriptor, controlledShutdown.descriptor, initialFeatures.descriptor,
             snapshotBytes.descriptor,
             snapshotMilliseconds.descriptor, metadataSegmentBytes.descriptor,

@@ -1,0 +1,34 @@
+internal import ClusterMetadata
+
+/// What `PeerWatch` tells the lanes about this broker's contact with the rest of the cluster.
+struct PeerView: Sendable, Equatable {
+    /// The active brokers that do not answer.
+    var silentPeers: Set<Int32> = []
+    /// The controller does not answer.
+    var isOutOfTouch = false
+    /// A peer knows that other brokers lead in place of this one.
+    var isDeposed = false
+    /// False under a controller of Kafka or of an earlier release, which would never end a demotion.
+    var honorsDemotions = true
+
+    /// Whether other brokers may have taken over without this one learning of it.
+    var isCutOff: Bool { isDeposed || isOutOfTouch && !silentPeers.isEmpty }
+
+    /// Whether the leader of a partition steps down. It does not if no other replica could take over.
+    func deposesLeader(of partition: PartitionImage) -> Bool {
+        if isDeposed { return partition.replicas.count > 1 }
+        return isOutOfTouch && partition.inSyncReplicas.contains(where: silentPeers.contains)
+    }
+}
+
+extension LaneCore {
+    /// Whether the metadata name this broker as the leader of a partition, but it has stepped down.
+    func hasSteppedDown(from partition: PartitionImage) -> Bool {
+        partition.leader == nodeID && peerView.deposesLeader(of: partition)
+    }
+
+    /// The leader that clients are told.
+    func advertisedLeader(of partition: PartitionImage) -> Int32 {
+        hasSteppedDown(from: partition) ? PartitionImage.noLeader : partition.leader
+    }
+}
