@@ -1,0 +1,290 @@
+"""Faults that close no connection: silence.py --program DMQ --directory D [--fault NAME]... [--victim WHO].
+
+Three nodes run in network namespaces. Each fault hits the leader of a partition in a new cluster, and lasts
+until everybody works again. These clients of librdkafka run meanwhile, with its defaults:
+
+- a producer, and an idempotent one, that know only the victim and write to its partition;
+- an idempotent producer for a partition that the victim follows;
+- a member that commits offsets to the victim as its coordinator.
+
+Prints the time until another broker leads, and the longest pause of each client. A client that waits for a
+paused broker cannot know of it, so a new producer is measured there. In the end the victim must lead again,
+every acknowledged record must be there, and none of an idempotent producer twice.
+"""
+
+import argparse
+import signal
+import subprocess
+import threading
+import time
+from collections import Counter
+from pathlib import Path
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+import namespaces
+from brokers import wait_for
+
+TOPIC = "numbers"
+BROKERS, CONTROLLERS = 9092, 9093
+PATIENCE_SECONDS = 90
+FAULTS = {
+    "pause": "the process is stopped with SIGSTOP",
+    "isolate": "all packets between it and the other nodes are dropped",
+    "one-way": "its packets to the other nodes are dropped",
+    "inbound": "followers cannot connect to it, but its heartbeats pass",
+    "outbound": "it cannot connect to other nodes, but they can to it",
+    "bridge": "it is cut from one other node",
+    "controller": "it is cut from the controllers only, and leads until it is fenced",
+    "no-quorum": "controllers cannot reach each other, brokers can: nothing may move",
+}
+
+
+class Node:
+    def __init__(self, number, machines, options, directory):
+        self.number, self.machine = number, machines[number - 1]
+        host = self.machine.address
+        self.bootstrap = f"{host}:{BROKERS}"
+        voters = ",".join(f"{n + 1}@{one.address}:{CONTROLLERS}" for n, one in enumerate(machines))
+        settings = [
+            f"node.id={number}",
+            f"controller.quorum.voters={voters}",
+            f"listeners=PLAINTEXT://{self.bootstrap},CONTROLLER://{host}:{CONTROLLERS}",
+            "controller.listener.names=CONTROLLER",
+            "offsets.topic.num.partitions=6",
+            *options.set,
+        ]
+        command = [*self.machine.prefix, options.program, "server", "--data-dir", directory / f"{number}"]
+        with (directory / f"broker-{number}.log").open("ab") as log:
+            words = [word for setting in settings for word in ["--set", setting]]
+            self.process = subprocess.Popen([*command, *words], stdout=log, stderr=log)
+
+
+class Client(threading.Thread):
+    """Works until it is told to end, and notes when it has succeeded."""
+
+    def __init__(self, name):
+        super().__init__(name=name, daemon=True)
+        self.times, self.ending = [], threading.Event()
+
+    def has_worked_since(self, moment):
+        return bool(self.times) and self.times[-1] > moment
+
+    def longest_pause(self, since):
+        times = [since, *(one for one in self.times if one > since)]
+        return max(later - earlier for earlier, later in zip(times, times[1:], strict=False))
+
+
+class Writer(Client):
+    def __init__(self, name, bootstrap, partition, is_idempotent):
+        super().__init__(name)
+        self.partition, self.is_idempotent = partition, is_idempotent
+        self.acknowledged, self.errors = set(), Counter()
+        settings = {"bootstrap.servers": bootstrap, "log_level": 0}
+        self.producer = Producer({**settings, "enable.idempotence": is_idempotent})
+
+    def note(self, error, message):
+        if error:
+            self.errors[error.name()] += 1
+        else:
+            self.acknowledged.add(message.value())
+            self.times.append(time.monotonic())
+
+    def run(self):
+        number = 0
+        while not self.ending.wait(0.02):
+            number += 1
+            self.producer.produce(
+                TOPIC, f"{self.name} {number}", partition=self.partition, callback=self.note
+            )
+            self.producer.poll(0)
+        self.producer.flush(PATIENCE_SECONDS)
+
+
+class Committer(Client):
+    def __init__(self, bootstrap, group):
+        super().__init__("commits")
+        self.consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 0})
+
+    def run(self):
+        while not self.ending.wait(0.05):
+            try:
+                self.consumer.commit(offsets=[TopicPartition(TOPIC, 0, len(self.times))], asynchronous=False)
+                self.times.append(time.monotonic())
+            except KafkaException:
+                pass
+        self.consumer.close()
+
+
+def admin_of(nodes):
+    return AdminClient({"bootstrap.servers": ",".join(node.bootstrap for node in nodes), "log_level": 0})
+
+
+def partitions(node):
+    """The leader and the number of in-sync replicas of each partition, as one node knows them."""
+    # A client that is kept would ask other nodes too.
+    try:
+        found = admin_of([node]).list_topics(TOPIC, 1).topics[TOPIC].partitions
+    except KafkaException:
+        return {}
+    return {number: (partition.leader, len(partition.isrs)) for number, partition in found.items()}
+
+
+def count_brokers(node):
+    try:
+        return len(admin_of([node]).list_topics(timeout=1).brokers)
+    except KafkaException:
+        return 0
+
+
+def group_of(admin, node):
+    """A group whose coordinator is the node."""
+    for number in range(100):
+        name = f"group-{number}"
+        try:
+            described = admin.describe_consumer_groups([name])[name].result(PATIENCE_SECONDS)
+        except KafkaException:
+            # The coordinators are still starting.
+            time.sleep(0.2)
+            continue
+        if described.coordinator.id == node.number:
+            return name
+    raise AssertionError(f"node {node.number} coordinates no group")
+
+
+def inject(fault, victim, others, router):
+    if fault == "pause":
+        victim.process.send_signal(signal.SIGSTOP)
+    for other in others[: 1 if fault == "bridge" else None]:
+        if fault in ("isolate", "bridge", "one-way", "outbound"):
+            for port in [BROKERS, CONTROLLERS] if fault == "outbound" else [None]:
+                router.drop(victim.machine, other.machine, port)
+        if fault in ("isolate", "bridge", "inbound"):
+            router.drop(other.machine, victim.machine, BROKERS if fault == "inbound" else None)
+    if fault in ("controller", "no-quorum"):
+        for one in [victim, *others]:
+            for other in [victim, *others]:
+                if one is not other and (fault == "no-quorum" or victim in (one, other)):
+                    router.drop(one.machine, other.machine, CONTROLLERS)
+
+
+def read_all(bootstrap):
+    settings = {"group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True}
+    consumer = Consumer({"bootstrap.servers": bootstrap, "log_level": 0, **settings})
+    consumer.assign([TopicPartition(TOPIC, partition, 0) for partition in range(3)])
+    values, ended = Counter(), set()
+
+    def read():
+        for message in consumer.consume(10_000, 0.05):
+            if not message.error():
+                values[message.value()] += 1
+            elif message.error().code() == KafkaError._PARTITION_EOF:
+                ended.add(message.partition())
+        return len(ended) == 3
+
+    wait_for("the ends of all partitions", read, PATIENCE_SECONDS)
+    consumer.close()
+    return values
+
+
+def check_records(bootstrap, writers):
+    values = read_all(bootstrap)
+    for writer in writers:
+        assert not writer.errors, f"{writer.name}: {writer.errors}"
+        lost = writer.acknowledged - set(values)
+        assert not lost, f"{writer.name}: lost {sorted(lost)}"
+        repeated = [value for value in writer.acknowledged if values[value] > 1]
+        assert not (writer.is_idempotent and repeated), f"{writer.name}: repeated {sorted(repeated)}"
+    count = sum(len(writer.acknowledged) for writer in writers)
+    repeats = values.total() - len(values)
+    print(f"  {count} acknowledged, none lost; {repeats} repeated by the producer without idempotence")
+
+
+def run(fault, options, nodes, router):
+    wait_for("three brokers", lambda: all(count_brokers(node) == 3 for node in nodes), PATIENCE_SECONDS)
+    admin = admin_of(nodes)
+    topic = NewTopic(TOPIC, 3, replica_assignment=[[1, 2, 3], [2, 3, 1], [3, 1, 2]])
+    admin.create_topics([topic])[TOPIC].result(PATIENCE_SECONDS)
+    controller = admin.list_topics(timeout=PATIENCE_SECONDS).controller_id
+    victim = nodes[controller - 1 if options.victim == "controller" else controller % 3]
+    # A bridge cuts the first of them: the controller, unless that is the victim.
+    others = sorted((node for node in nodes if node is not victim), key=lambda n: n.number != controller)
+    led, followed = victim.number - 1, others[1].number - 1
+    writers = [
+        Writer("producer", victim.bootstrap, led, False),
+        Writer("idempotent producer", victim.bootstrap, led, True),
+        Writer("producer at another leader", others[1].bootstrap, followed, True),
+    ]
+    clients = [*writers, Committer(victim.bootstrap, group_of(admin, victim))]
+    for client in clients:
+        client.start()
+    wait_for("the first writes", lambda: all(len(client.times) > 10 for client in clients), PATIENCE_SECONDS)
+
+    began = time.monotonic()
+    inject(fault, victim, others, router)
+    print(f"{fault}, {options.victim}: {FAULTS[fault]}")
+    watched = clients
+    if fault == "no-quorum":
+        time.sleep(5)
+    else:
+
+        def has_moved():
+            leaders = {leader for leader, _ in partitions(others[1]).values()}
+            return len(leaders) == 2 and -1 not in leaders
+
+        wait_for("another leader", has_moved, PATIENCE_SECONDS)
+        print(f"  new leader after {time.monotonic() - began:.2f} s")
+    if fault == "pause":
+        writers.append(Writer("new producer", others[1].bootstrap, led, True))
+        writers[-1].start()
+        clients.append(writers[-1])
+        watched = writers[2:]
+    moved = time.monotonic()
+    for client in watched:
+        # Answers that were on their way do not count.
+        wait_for(client.name, lambda: client.has_worked_since(moved + 1), PATIENCE_SECONDS)  # noqa: B023
+        print(f"  {client.name}: longest pause {client.longest_pause(began):.2f} s")
+
+    router.heal()
+    victim.process.send_signal(signal.SIGCONT)
+    healed = time.monotonic()
+    whole = {number: (number + 1, 3) for number in range(3)}
+    wait_for("the old leaders", lambda: all(partitions(node) == whole for node in nodes), PATIENCE_SECONDS)
+    print(f"  all in sync and led as before {time.monotonic() - healed:.1f} s after the fault")
+    for client in clients:
+        client.ending.set()
+    for client in clients:
+        client.join()
+    check_records(others[1].bootstrap, writers)
+
+
+def main():
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--program", required=True)
+    parser.add_argument("--directory", required=True, type=Path)
+    parser.add_argument("--fault", action="append", choices=FAULTS, help="default: all")
+    parser.add_argument("--victim", choices=["controller", "other"], default="other")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="for all nodes")
+    options = parser.parse_args()
+    namespaces.enter()
+    machines, router = [namespaces.Machine(number) for number in (1, 2, 3)], namespaces.Router()
+    for fault in options.fault or FAULTS:
+        directory = options.directory / fault
+        directory.mkdir(parents=True)
+        nodes = [Node(number, machines, options, directory) for number in (1, 2, 3)]
+        try:
+            run(fault, options, nodes, router)
+        finally:
+            for node in nodes:
+                node.process.kill()
+                node.process.wait()
+        if fault == "no-quorum":
+            logs = "".join(path.read_text() for path in directory.glob("*.log"))
+            assert "steps down" not in logs and "broker demoted" not in logs, "a leader has given up"
+
+
+if __name__ == "__main__":
+    main()
