@@ -145,7 +145,8 @@ let package = Package(
 
         // Level 3: the cluster's metadata.
         library(
-            "ClusterMetadata", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
+            "ClusterMetadata",
+            ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
 
         // Level 3: placement, drain, health, lag and offset reset, as pure functions.
         library("ClusterRules", ["Base", "Names", "RecordFormat"]),

@@ -21,6 +21,7 @@
 //
 // Readers skip entries with a phase or cause that they do not know.
 
+internal import Base
 public import ClusterRules
 public import KafkaProtocol
 internal import RecordFormat

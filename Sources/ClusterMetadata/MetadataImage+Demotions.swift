@@ -3,9 +3,9 @@ public import RecordFormat
 
 /// Demoted brokers, which lead only where no other replica is in a better condition.
 extension MetadataImage {
-    /// The demotions of all brokers that have any, by node ID. Includes those whose fault has ended.
+    /// The demotions of all unfenced brokers that have any, by node ID. Includes those whose fault has ended.
     public var demotions: [Int32: [Demotion]] {
-        let demoted = brokers.sorted.filter { !$0.standing.entries.isEmpty }
+        let demoted = brokers.unfenced.filter { !$0.standing.entries.isEmpty }
         return Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries.map(\.demotion)) })
     }
 

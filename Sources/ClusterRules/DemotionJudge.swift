@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// Decides from the brokers' reports which of them are demoted, and when they are well again. The active

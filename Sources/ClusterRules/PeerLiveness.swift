@@ -1,7 +1,7 @@
 /// What a broker knows about the other brokers from its pings.
 ///
 /// Silence is counted in ticks, not read from a clock. A tick that comes late does not count, so a broker
-/// that was paused or starved itself blames nobody for the answers that it has not read yet.
+/// that was paused or starved itself blames no peer for the answers that it has not read yet.
 public struct PeerLiveness: Sendable {
     /// How a ping has ended.
     public enum Outcome: Hashable, Sendable {

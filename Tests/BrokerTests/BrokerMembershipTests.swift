@@ -1,4 +1,5 @@
 import ClusterMetadata
+import ClusterRules
 import KafkaProtocol
 import RaftController
 import RecordFormat
@@ -15,6 +16,8 @@ import Testing
         var image = MetadataImage()
         var committedOffset = Offset(10)
         var sent: [String] = []
+        /// Of the last heartbeat, as they go over the wire.
+        var faults = FaultReport()
         /// Of each registration, as they go over the wire.
         var knownEpochs: [Int64?] = []
         var registration: Result<RegisterBroker.Registration, CommandRefusal> = .success(.init(epoch: 42))
@@ -27,9 +30,11 @@ import Testing
         ) {
             let answer: Any
             if let heartbeat = command as? BrokerHeartbeat {
+                faults = FaultReportField.read(heartbeat.request(clusterID: "c").unknownTaggedFields)
                 sent.append(
                     "heartbeat \(heartbeat.brokerEpoch)" + (heartbeat.wantsFence ? " fenced" : "")
-                        + (heartbeat.wantsShutDown ? " leaving" : ""))
+                        + (heartbeat.wantsShutDown ? " leaving" : "")
+                        + (faults.isEmpty ? "" : " with faults"))
                 answer = self.heartbeat
             } else {
                 sent.append("register")
@@ -152,6 +157,26 @@ import Testing
         fixture.advance(milliseconds: 20)
         #expect(controller.knownEpochs == [-1, 41])
         #expect(membership.state == .learning)
+    }
+
+    @Test("Faults are reported at once, and again soon until a controller has them")
+    func faults() throws {
+        let fixture = try LaneFixture()
+        let controller = FakeController()
+        let membership = BrokerMembership(fixture.core, controller)
+        membership.wasRegistered(registration, epoch: 7)
+        membership.continueWithOthers()
+        let accepted = controller.heartbeat
+        controller.heartbeat = .failure(CommandRefusal(.notController, "not active yet"))
+        let troubles = [DirectoryID(UniqueID(high: 5, low: 6)): DiskTrouble.full]
+        for _ in 0..<2 { membership.report(diskTroubles: troubles) }
+        #expect(controller.sent == ["heartbeat 7 with faults"] && membership.unansweredSince != nil)
+        controller.heartbeat = accepted
+        fixture.advance(milliseconds: 100)
+        fixture.advance(milliseconds: 1_000)
+        #expect(controller.sent.count == 2 && membership.unansweredSince == nil)
+        membership.report(unreachablePeers: [2, 9])
+        #expect(controller.faults == FaultReport(unreachablePeers: [2, 9], diskTroubles: troubles))
     }
 
     /// A broker that has served and asks for its controlled shutdown.

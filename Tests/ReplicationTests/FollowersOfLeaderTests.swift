@@ -53,6 +53,46 @@ struct FollowersOfLeaderTests {
         #expect(waiter.finished == [0])
     }
 
+    @Test("a leader that steps down refuses requests, and still counts a proposed replica when it resumes")
+    func stepsDown() throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture, inSync: [1, 2])
+        _ = try leader.takeProgress(progress(3, 0), now: .zero)
+        #expect(fixture.manager.takeEffects(now: .zero).proposals.count == 1)
+        let waiter = RecordingWaiter()
+        try append(5, to: leader, fixture, waiter)
+        var assignment = leader.assignment
+        assignment.hasSteppedDown = true
+        #expect(fixture.manager.apply(assignment, nodeID: 1).coordinators == .stop)
+        #expect(waiter.errors.count == 1)
+        #expect(throws: ReplicaError.self) { try fixture.manager.leader(of: leader.partition) }
+        assignment.hasSteppedDown = false
+        #expect(fixture.manager.apply(assignment, nodeID: 1).coordinators == .start)
+        let resumed = try fixture.manager.leader(of: leader.partition)
+        _ = try resumed.takeProgress(progress(2, 5), now: .zero)
+        #expect(resumed.log.highWatermark == .zero)
+        _ = try resumed.takeProgress(progress(3, 5), now: .zero)
+        #expect(resumed.log.highWatermark == Offset(5))
+    }
+
+    @Test("a demoted follower is neither waited for nor proposed, although it has caught up")
+    func barred() throws {
+        let fixture = try ReplicaFixture()
+        let leader = try lead(fixture)
+        _ = try leader.takeProgress(progress(3, 0), now: .zero)
+        let waiter = RecordingWaiter()
+        try append(5, to: leader, fixture, waiter)
+        _ = try leader.takeProgress(progress(2, 5), now: .zero)
+        var assignment = leader.assignment
+        assignment.inSyncReplicas = [1, 2]
+        assignment.partitionEpoch += 1
+        assignment.barredReplicas = [3]
+        fixture.manager.apply(assignment, nodeID: 1)
+        #expect(waiter.finished == [0])
+        _ = try leader.takeProgress(progress(3, 5), now: .zero)
+        #expect(fixture.manager.takeEffects(now: .zero).proposals.isEmpty)
+    }
+
     @Test("a request learns once for each append that this broker has stored it, before the followers have")
     func stored() throws {
         let fixture = try ReplicaFixture()

@@ -18,6 +18,8 @@ final class BrokerDemotions {
     /// The brokers that are well again and still lack leaderships, with the attempts that are left.
     private var owed: [Int32: (attempts: Int, due: UInt64)] = [:]
 
+    /// An idle node fetches the metadata log only so often: every 200 ms, or 500 ms if it is Kafka's.
+    private static let shortestQuiet = Duration.milliseconds(600)
     private static let reviewMilliseconds: Int64 = 250
     /// Replicas that are still catching up are waited for 5 minutes. Then the periodic check takes over.
     private static let restoreAttempts = 60
@@ -47,7 +49,7 @@ final class BrokerDemotions {
         guard controller.isActive else { return }
         // Brokers notice the same silence at most one ping apart. Two pings leave time for their heartbeats.
         let patience = Duration.milliseconds(PeerWatch.tickMilliseconds(core.settings) ?? 500) * 2
-        let heard = controller.nodesHeard(within: patience)
+        let heard = controller.nodesHeard(within: max(patience, Self.shortestQuiet))
         let active = controller.image.brokers.sorted.filter(\.isActive)
         let verdicts = judge.review(
             active.map { .init(id: $0.id, isQuiet: !heard.contains($0.id), standing: $0.standing) },

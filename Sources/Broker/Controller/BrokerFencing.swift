@@ -1,4 +1,6 @@
 internal import Base
+internal import ClusterMetadata
+internal import ClusterRules
 internal import RaftController
 internal import Settings
 internal import Transport
@@ -105,6 +107,18 @@ final class BrokerFencing: TimerHandler {
         for broker in expired {
             fence(
                 broker.brokerID, "no heartbeat for \(broker.silentNanoseconds / 1_000_000) ms")
+            demote(broker.brokerID)
         }
+    }
+
+    /// A process that returns from its silence is on probation, also if no peer has reported it.
+    private func demote(_ brokerID: Int32) {
+        guard PeerWatch.tickMilliseconds(core.settings) != nil,
+            let broker = quorumMember.controller.image.brokers[brokerID]
+        else { return }
+        let entries =
+            [BrokerStanding.Entry(.unreachable)] + broker.standing.entries.filter { $0.directory != nil }
+        let command = DemoteBroker(brokerID: brokerID, brokerEpoch: broker.epoch, entries: entries)
+        quorumMember.controller.submit(command) { _ in }
     }
 }

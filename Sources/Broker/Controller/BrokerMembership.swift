@@ -45,7 +45,7 @@ final class BrokerMembership {
 
     private static let registrationPause: Int64 = 1_000
     private static let shortPause: Int64 = 20
-    /// Before a report of faults is sent again: a new controller is active some milliseconds after its election.
+    /// Before a report of faults is sent again: a new controller is active soon after its election.
     private static let reportPause: Int64 = 100
 
     init(_ core: LaneCore, _ client: any ControllerClient) {

@@ -25,7 +25,7 @@ enum ControllerRoute {
 /// | `MetadataFeed` | hands committed metadata to the lanes |
 /// | `BrokerMembership` | registers this broker and sends its heartbeats |
 /// | `PeerWatch` | finds brokers that do not answer, and whether this one is cut off |
-/// | `BrokerDemotions` | keeps leaderships away from faulty brokers, while this node is the active controller |
+/// | `BrokerDemotions` | takes leaderships from faulty brokers, while this node is the active controller |
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
 /// | `DelegationTokenUpkeep` | removes expired delegation tokens, while this node is the active controller |

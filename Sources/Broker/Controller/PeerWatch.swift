@@ -55,7 +55,8 @@ final class PeerWatch: TimerHandler {
         let delay = core.lane.now.subtractingSaturated(timer?.due ?? 0)
         timer = nil
         begin()
-        guard let length = Self.tickMilliseconds(core.settings), host.membership.state == .serving else {
+        let isMember = host.membership.state == .serving || host.membership.state == .leaving
+        guard let length = Self.tickMilliseconds(core.settings), isMember else {
             liveness = PeerLiveness()
             return publish()
         }

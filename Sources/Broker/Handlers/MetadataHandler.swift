@@ -302,7 +302,10 @@ enum MetadataHandler {
     private static let controllerEndpoints: Int8 = 2
 
     private static func describeCluster(_ request: DescribeClusterRequest, _ context: RequestContext) {
-        if let response = PeerPing.response(to: request, context.core) { return context.respond(response) }
+        if let response = PeerPing.response(to: request, context.core) {
+            // A pause for a quota would look like silence.
+            return context.respond(response, pausing: 0)
+        }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
             let error = ErrorCode.unsupportedEndpointType

@@ -18,7 +18,7 @@ internal import RecordFormat
 /// 4. If ISR and ELR are empty: the last leader. It may lack committed records.
 /// 5. If `election` is `unclean`: any replica. It may lack committed records too.
 ///
-/// Rules 1, 2 and 5 consider only the replicas in the best `ReplicaCondition`, so a demoted replica leads only
+/// Rules 1, 2 and 5 consider only replicas in the best `ReplicaCondition`, so a demoted replica leads only
 /// if no better one can. It also leaves the ISR if enough better ones remain.
 struct PartitionTransition {
     enum Election {

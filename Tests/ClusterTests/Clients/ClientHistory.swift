@@ -166,6 +166,7 @@ extension ClusterSimulation {
     /// - Parameter offset: of the first record; negative where the broker does not say it.
     func noteAcknowledged(_ batch: SentBatch, at offset: Offset) {
         history.noteAcknowledged(batch.records, at: offset.rawValue < 0 ? nil : offset)
+        acknowledged(batch.partition)
         guard offset.rawValue >= 0 else { return }
         let epoch =
             metadata.topics[Self.topic]?.partitions[batch.partition].leaderEpoch.rawValue ?? 0

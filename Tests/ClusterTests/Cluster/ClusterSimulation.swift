@@ -18,6 +18,14 @@ final class ClusterSimulation {
     var plantInNode: (SimulatedNode) -> Void = { _ in }
     /// What each node hosts.
     var services = NodeAssembly.services
+    /// Replaces settings of all nodes; nil stands for the default.
+    var settingChanges: [String: String?] = [:]
+    /// Leaves out transactions and the clients of offsets, which makes long runs cheaper.
+    var hasFewClients = false
+    /// Whether the run goes on until no broker is demoted any longer.
+    var awaitsEndOfDemotions = false
+    /// Called with the number of a partition when a write to it was acknowledged.
+    var acknowledged: (Int) -> Void = { _ in }
     var random: SeededGenerator
     let clock = SimulatedClock()
     let trace: SimulationTrace
@@ -82,6 +90,7 @@ final class ClusterSimulation {
             "dmq.lanes": "\(servers[Int(id) - 1].laneCount)", "auto.create.topics.enable": "false",
             "min.insync.replicas": "2",
             "broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "700",
+            "dmq.broker.silence.timeout.ms": "300", "dmq.broker.probation.ms": "400",
             "replica.lag.time.max.ms": "600", "replica.fetch.wait.max.ms": "200",
             "replica.fetch.backoff.ms": "20", "replica.socket.timeout.ms": "500",
             "offsets.topic.num.partitions": "1", "offsets.commit.timeout.ms": "500",
@@ -98,10 +107,9 @@ final class ClusterSimulation {
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
-        return settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }.sorted {
-            $0.key < $1.key
-        }
-        .map { (key: $0.key, value: $0.value) }
+        var all = settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }
+        for (name, value) in settingChanges { all[name] = value }
+        return all.sorted { $0.key < $1.key }.map { (key: $0.key, value: $0.value) }
     }
 
     func fail(_ message: String) { if failure == nil { failure = message } }
@@ -158,12 +166,15 @@ final class ClusterSimulation {
     private func begin() throws {
         for server in servers { start(server) }
         clients = [
-            try ClusterOperator(101, self), try IdempotentProducer(102, self),
-            try TransactionalProducer(103, self, version: 1),
-            try TransactionalProducer(104, self, version: 2),
-            try GroupMember(105, self), try GroupMember(106, self),
-            try OffsetCommitter(111, self), try StableOffsetReader(112, self),
+            try ClusterOperator(101, self), try IdempotentProducer(102, self), try GroupMember(105, self),
         ]
+        if !hasFewClients {
+            clients += [
+                try TransactionalProducer(103, self, version: 1),
+                try TransactionalProducer(104, self, version: 2), try GroupMember(106, self),
+                try OffsetCommitter(111, self), try StableOffsetReader(112, self),
+            ]
+        }
         clients += try planner.makeKeyWriters()
         for client in clients { client.process.run { client.start() } }
         schedule(after: 1000 * Self.millisecond) { [self] in planner.begin() }
@@ -174,6 +185,7 @@ final class ClusterSimulation {
         run(milliseconds: 500)
         expect({ "all controllers are voters" }) { isQuorumWhole && !servers.contains(where: \.isDamaged) }
         finish(clients.filter { !($0 is GroupMember) })
+        if awaitsEndOfDemotions { expect({ "demotions end" }) { metadata.demotions.isEmpty } }
         // Markers of the last transactions are written after their producers were answered.
         run(milliseconds: 1000)
         // Until then a broker may take itself for a leader, and tell consumers an old end of its log.

@@ -96,8 +96,10 @@ struct ClusterSimulationTests {
 
     /// A leader applies a removal only when the metadata have it, so the false answer of `FrameTampering`
     /// just keeps the request from the controller, and the removal is applied here. The two brokers that are
-    /// cut from each other both reach the active controller, so that neither is fenced.
+    /// cut from each other both reach the active controller, so that neither is fenced, and
+    /// nothing is demoted.
     private func plantShrinking(_ simulation: ClusterSimulation) {
+        simulation.settingChanges["dmq.broker.silence.timeout.ms"] = "0"
         simulation.plantInNode = { node in
             for leader in node.leaders {
                 guard let members = leader.inSync.pending?.proposal.inSyncReplicas.map(\.nodeID),

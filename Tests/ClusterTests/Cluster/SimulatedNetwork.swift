@@ -29,7 +29,8 @@ final class SimulatedNetwork {
     /// - Returns: the end of the process that connects.
     func connect(_ process: LaneProcess, to address: SocketAddress) throws(IOError) -> Socket {
         let other = simulation.machineID(at: address)
-        let isReached = simulation.hasPower(other) && !cuts.contains(process.id, other)
+        let isReached =
+            simulation.hasPower(other) && !cuts.contains(process.id, other) && !cuts.blocks(process.id, other)
         if isReached, !cuts.contains(other, process.id), simulation.process(other) == nil {
             throw IOError(.connect, "\(address)", .connectionRefused)
         }
@@ -49,7 +50,9 @@ final class SimulatedNetwork {
             return
         }
         let (from, to) = (connection.hosts[0], connection.hosts[1])
-        guard simulation.hasPower(to), !cuts.contains(from, to), !cuts.contains(to, from) else {
+        guard simulation.hasPower(to), !cuts.contains(from, to), !cuts.contains(to, from),
+            !cuts.blocks(from, to)
+        else {
             return simulation.schedule(after: Self.retryNanoseconds) { [self] in arrive(connection) }
         }
         guard let process = simulation.process(to) else { return reset(connection) }
@@ -124,7 +127,9 @@ final class SimulatedNetwork {
 
     private func deliver(_ connection: SimulatedConnection, to side: Int) {
         let (from, to) = (connection.hosts[1 - side], connection.hosts[side])
-        guard simulation.hasPower(to), !cuts.contains(from, to) else {
+        guard simulation.hasPower(to), !cuts.contains(from, to),
+            !cuts.blocks(connection.hosts[0], connection.hosts[1])
+        else {
             connection.isPumping[side] = true
             return simulation.schedule(after: Self.retryNanoseconds) { [self] in
                 connection.isPumping[side] = false

@@ -15,6 +15,8 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
     case isolate = "machines are cut off from all others"
     case cutOneWay = "machines are cut off from some others, in one direction or both"
     case bridge = "two parts of the cluster see each other only through one machine"
+    case firewall = "machines cannot connect to some others, which can connect to them"
+    case flap = "the links of a machine fail and return, again and again"
     case delay = "packets are late, and connections overtake each other"
     case reset = "connections are reset, and what is on its way is lost"
     case repeatRequests = "requests arrive twice, the second time late"

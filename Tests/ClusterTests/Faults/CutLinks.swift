@@ -3,6 +3,12 @@ import Base
 /// Between which machines nothing gets through, by direction.
 struct CutLinks: CustomStringConvertible {
     private var pairs: Set<[Int32]> = []
+    /// A firewall drops the connections that the first machine opens to the second, but not the reverse.
+    private var blocked: Set<[Int32]> = []
+
+    func blocks(_ from: Int32, _ to: Int32) -> Bool { blocked.contains([from, to]) }
+
+    mutating func block(from: Int32, to: Int32) { blocked.insert([from, to]) }
 
     func contains(_ from: Int32, _ to: Int32) -> Bool { pairs.contains([from, to]) }
 
@@ -22,7 +28,10 @@ struct CutLinks: CustomStringConvertible {
         }
     }
 
-    mutating func heal() { pairs = [] }
+    mutating func heal() { self = CutLinks() }
 
-    var description: String { "\(pairs.sorted { $0.lexicographicallyPrecedes($1) })" }
+    var description: String {
+        let lists = [pairs, blocked].map { $0.sorted { $0.lexicographicallyPrecedes($1) } }
+        return "\(lists[0]), blocked \(lists[1])"
+    }
 }

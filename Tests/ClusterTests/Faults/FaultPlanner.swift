@@ -57,7 +57,10 @@ final class FaultPlanner {
             if !hasBadDisk { for server in servers { simulation.crash(server, losesPower: true) } }
         case .crashInChange:
             if !hasBadDisk { losePower(of: server, atChange: 1 + Int(simulation.random.next() % 80)) }
-        case .isolate, .cutOneWay, .bridge: cut(fault, server)
+        case .isolate, .cutOneWay, .bridge, .firewall: cut(fault, server)
+        case .flap:
+            let (down, up) = (100 + simulation.random.next() % 500, 20 + simulation.random.next() % 200)
+            flap(server.id, downMilliseconds: down, upMilliseconds: up, count: 3)
         // These are there all the time.
         case .delay, .reset, .repeatRequests, .compact: return
         // See `commitBegins`.
@@ -133,11 +136,31 @@ final class FaultPlanner {
         }
     }
 
+    /// Cuts a machine from the other servers and heals the network, `count` times or until the faults end.
+    func flap(_ id: Int32, downMilliseconds: UInt64, upMilliseconds: UInt64, count: Int) {
+        if count == 0 || simulation.isCalm { return }
+        simulation.trace.note("b\(id): its links are down")
+        for other in servers.map(\.id) where other != id { simulation.network.cuts.cutBothWays(id, other) }
+        simulation.schedule(after: downMilliseconds * Self.millisecond) { [self] in
+            simulation.trace.note("the network is whole")
+            simulation.network.cuts.heal()
+            simulation.schedule(after: upMilliseconds * Self.millisecond) { [self] in
+                flap(id, downMilliseconds: downMilliseconds, upMilliseconds: upMilliseconds, count: count - 1)
+            }
+        }
+    }
+
     private func cut(_ fault: ClusterFault, _ server: SimulatedServer) {
         let others = servers.map(\.id).filter { $0 != server.id }
         let clients = simulation.clients.map(\.process.id)
         switch fault {
         case .isolate: isolate(server.id)
+        case .firewall:
+            let isInbound = simulation.random.chance(1, in: 2)
+            for other in others where simulation.random.chance(3, in: 4) {
+                simulation.network.cuts.block(
+                    from: isInbound ? other : server.id, to: isInbound ? server.id : other)
+            }
         case .bridge:
             // The server sees all others, which see only some of each other.
             let isLeft = others.map { _ in simulation.random.chance(1, in: 2) }
