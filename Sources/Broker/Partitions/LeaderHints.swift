@@ -1,8 +1,6 @@
-internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
-internal import Transport
 
 /// The current leaders of partitions that a request has asked the wrong broker for (KIP-951): the client goes
 /// there at once, without asking for metadata.
@@ -29,22 +27,6 @@ struct LeaderHints {
         else { return nil }
         leaders.insert(image.leader)
         return image
-    }
-
-    /// For how long a connection that is never calm has its records forwarded.
-    private static let longestForwardingMilliseconds: Int64 = 200
-
-    /// Whether a response to forwarded records names their new leader. It waits for the last open request of
-    /// the connection: an idempotent producer of librdkafka that changes its leader with requests in flight
-    /// sleeps for a second before it connects to the new one.
-    func mayNameSuccessor() -> Bool {
-        guard context.connection.requestsInFlight > 1,
-            let state = context.connection.context as? ConnectionState
-        else { return true }
-        let now = context.core.lane.now
-        let since = state.forwardedSince ?? now
-        state.forwardedSince = since
-        return now >= since.adding(milliseconds: Self.longestForwardingMilliseconds)
     }
 
     /// The addresses of the leaders given so far, for the listener of the request.

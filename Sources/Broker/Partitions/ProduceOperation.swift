@@ -195,7 +195,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
                     let partition = TopicPartition(topic: topic.name, partition: index)
                     // The leader is named unless the client knows it.
                     let leader =
-                        answer.isForwarded && hints.mayNameSuccessor()
+                        answer.isForwarded
                         ? hints.leader(of: partition) : hints.leader(of: partition, after: answer.error)
                     var response = answer.response(partition: index, leader: leader)
                     if answer.isBeforeAppend,

@@ -13,8 +13,6 @@ final class ConnectionState {
     var hasAskedForMetadata = false
     /// Since when its responses lack leaders because this broker has stepped down, on the lane's clock.
     var lacksLeadersSince: UInt64?
-    /// Since when its records are forwarded to other brokers, see `LeaderHints.mayNameSuccessor`.
-    var forwardedSince: UInt64?
     /// From ApiVersions; kept only for the metrics of clients.
     var software: (name: String, version: String)?
     var clientInstance: ClientInstance?

@@ -21,6 +21,8 @@ struct DeposedCoordinatorTests {
         var trace: [String] = []
         func failure(seed: UInt64, requiresStable: Bool) throws -> String? {
             let simulation = try ClusterSimulation(seed: seed, faults: [])
+            // The proof must hold until the coordinator steps down, however long that takes.
+            simulation.settingChanges["dmq.broker.silence.timeout.ms"] = "0"
             simulation.schedule(after: 0) {
                 for case let reader as StableOffsetReader in simulation.clients {
                     reader.requiresStable = requiresStable
