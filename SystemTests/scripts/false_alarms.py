@@ -85,12 +85,12 @@ def main():
         for client in clients:
             client.join()
         after = leaders()
+        directory = Path(options.directory)
+        logs = directory.parent.glob(f"{directory.name}.broker-*.log")
+        lines = [line for path in logs for line in path.read_text().splitlines()]
     finally:
         for broker in cluster.brokers:
             broker.kill()
-    directory = Path(options.directory)
-    logs = directory.parent.glob(f"{directory.name}.broker-*.log")
-    lines = [line for path in logs for line in path.read_text().splitlines()]
     busy = 100 - 100 * (later_idle - idle) / (later_total - total)
     reports = sum("broker does not answer" in line for line in lines)
     print(f"{written} records in {options.seconds:.0f} s, processors {busy:.0f} % busy, {reports} reports")
