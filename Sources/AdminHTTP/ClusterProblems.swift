@@ -95,6 +95,11 @@ struct ClusterProblems {
                 "has failed.", "Look at the broker's log, repair or replace the disk, and restart the broker."
             )
         case .full: add("is full and accepts no records.", makeRoom)
+        case .slow, .hanging:
+            add(
+                problem == .slow ? "is slow: its disk stalls." : "hangs: its disk does not answer.",
+                "Look at the kernel's log, and repair or replace the disk. Other in-sync replicas lead until "
+                    + "it has recovered.")
         case .nearlyFull: add("is nearly full.", makeRoom)
         }
     }

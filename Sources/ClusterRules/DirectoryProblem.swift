@@ -8,6 +8,10 @@ public enum DirectoryProblem: Sendable, Equatable {
     /// The broker refuses records.
     case full(freeByteCount: Int64)
     case nearlyFull
+    /// Its disk stalls again and again, or has not been prompt for long enough since.
+    case slow
+    /// Its disk does not answer.
+    case hanging
 
     /// After it was full, a directory needs this space in addition to the reserve to accept records again.
     private static let reopenByteCount: Int64 = 1 << 20
@@ -18,19 +22,23 @@ public enum DirectoryProblem: Sendable, Equatable {
     /// - Parameters:
     ///   - freeByteCount: nil or negative if the broker does not report it, like `totalByteCount`.
     ///   - reserveByteCount: the broker's `dmq.disk.reserve.bytes`, or 0 if that is unknown.
+    ///   - trouble: as the broker reports it; Kafka and earlier releases report none.
     public static func all(
         isOffline: Bool, freeByteCount: Int64?, totalByteCount: Int64?, reserveByteCount: Int64,
-        lostRecordCount: Int64
+        lostRecordCount: Int64, trouble: DiskTrouble? = nil
     ) -> [DirectoryProblem] {
-        let losses: [DirectoryProblem] = lostRecordCount > 0 ? [.lostRecords(count: lostRecordCount)] : []
-        if isOffline { return losses + [.offline] }
-        guard let free = freeByteCount, free >= 0 else { return losses }
-        if free < reserveByteCount.addingSaturated(reopenByteCount) {
-            return losses + [.full(freeByteCount: free)]
+        var found: [DirectoryProblem] = lostRecordCount > 0 ? [.lostRecords(count: lostRecordCount)] : []
+        if isOffline { return found + [.offline] }
+        if trouble == .slow { found.append(.slow) }
+        if trouble == .hanging { found.append(.hanging) }
+        guard let free = freeByteCount, free >= 0 else { return found }
+        let isReportedFull = trouble == .full && reserveByteCount == 0
+        if isReportedFull || free < reserveByteCount.addingSaturated(reopenByteCount) {
+            return found + [.full(freeByteCount: free)]
         }
-        return Double(free) < Double(totalByteCount ?? 0) * scarceShare ? losses + [.nearlyFull] : losses
+        return Double(free) < Double(totalByteCount ?? 0) * scarceShare ? found + [.nearlyFull] : found
     }
 
     /// Something does not work now, or records are gone.
-    public var isSevere: Bool { self != .nearlyFull }
+    public var isSevere: Bool { self != .nearlyFull && self != .slow }
 }

@@ -55,7 +55,7 @@ public final class FileWorker {
                 guard let body = state.body.take() else { return state.failure }
                 do {
                     try directory.checkOnline()
-                    try body()
+                    try directory.activity.measure(body)
                 } catch {
                     state.failure = directory.writeFailed(error)
                 }

@@ -18,6 +18,8 @@ public final class LogDirectory: @unchecked Sendable {
     public let recycledFiles: RecycledFiles
     /// Limits reads of uncached records while the directory takes appends.
     public let readBudget = ReadBudget()
+    /// The requests that are under way, and whether the disk keeps up with them.
+    public let activity = DiskActivity()
 
     /// How much free space the volume has.
     private enum Room {

@@ -5,6 +5,7 @@ public struct LogDirectoryStatus: Sendable, Equatable {
     public let failure: String?
     /// Whether the disk is full or free space is below the reserve, so that ordinary appends are rejected.
     public let lacksRoom: Bool
+    public let pace: DiskPace
     /// Free space on the volume; nil if unknown, for example if the directory failed at startup.
     public let availableByteCount: Int64?
     public let totalByteCount: Int64?
@@ -22,13 +23,14 @@ extension LogStore {
             guard let directory = directories.first(where: { $0.directory.path == path })?.directory else {
                 return LogDirectoryStatus(
                     path: path, failure: leftOut.first { $0.path == path }?.reason ?? "", lacksRoom: false,
-                    availableByteCount: nil, totalByteCount: nil,
+                    pace: .normal, availableByteCount: nil, totalByteCount: nil,
                     reserveByteCount: configuration.reserveByteCount, rejectedAppendCount: 0)
             }
             let space = directory.space
             return LogDirectoryStatus(
                 path: path, failure: directory.failure.map { "\($0)" }, lacksRoom: directory.lacksRoom,
-                availableByteCount: space?.available, totalByteCount: space?.total,
+                pace: directory.activity.pace, availableByteCount: space?.available,
+                totalByteCount: space?.total,
                 reserveByteCount: directory.reserveByteCount,
                 rejectedAppendCount: directory.rejectedAppendCount)
         }

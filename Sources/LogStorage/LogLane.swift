@@ -104,6 +104,7 @@ public final class LogLane {
         flushJournals()
         isFlushing = false
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
+        for wave in waves { wave.isAppending = false }
     }
 
     /// Updates the flags that say whether syncs are postponed. Called at the end of a flush, when only the

@@ -194,7 +194,10 @@ public final class LogStore: Sendable {
 
     /// Checks free space and file descriptors for all log directories; see `LogDirectory.watch`.
     public func watchDirectories() {
-        for opened in directories { opened.directory.watch() }
+        // Some file systems need the disk to report their free space.
+        for opened in directories where opened.directory.activity.pace != .hanging {
+            opened.directory.watch()
+        }
     }
 
     /// Whether any log directory rejects appends for lack of space.

@@ -70,6 +70,7 @@ extension PartitionLog {
     ) throws(LogError) -> LogAppendResult {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
+        commit.wave.isAppending = true
         let now = lane.now
         var summary = try checkFromClient(batches, origin: origin, now: now)
         var batches = batches
@@ -131,6 +132,7 @@ extension PartitionLog {
     ) throws(LogError) -> Offset {
         try directory.checkAcceptsAppends(usingReserve: configuration.usesReserve)
         try checkChangeable(isAppend: true)
+        commit.wave.isAppending = true
         let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
         try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
         if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount {

@@ -11,11 +11,20 @@ final class SyncWave {
     /// A histogram of how long syncs took, including those of rolls and the writes of the journal.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
     /// The number of active-segment syncs in flight.
-    var count = 0
+    var count = 0 { didSet { syncs.note(count - oldValue) } }
     /// Whether postponed syncs may start during the current flush.
     var isReleased = false
     /// The files and directories that stay open until the syncs of rolls and new logs have completed.
-    var heldFileCount = 0
+    var heldFileCount = 0 { didSet { syncs.note(heldFileCount - oldValue) } }
+    /// Whether the lane has appended in this turn and not flushed yet. It may be blocked in a write.
+    var isAppending = false {
+        didSet {
+            if isAppending != oldValue { appends.note(isAppending ? 1 : -1) }
+        }
+    }
+    /// Counts the syncs above, and the writes of the journal.
+    let syncs: DiskActivity.Meter
+    private let appends: DiskActivity.Meter
 
     /// Beyond this many, the lane does such syncs itself: a burst must not use up the file descriptors.
     static let heldFileLimit = 4096
@@ -23,6 +32,8 @@ final class SyncWave {
     init(directory: LogDirectory, timeSource: any TimeSource) {
         self.directory = directory
         self.timeSource = timeSource
+        syncs = directory.activity.makeMeter()
+        appends = directory.activity.makeMeter()
     }
 
     /// The monotonic time in nanoseconds, taken at the start of a sync to measure its duration.

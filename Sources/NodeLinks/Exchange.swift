@@ -15,7 +15,8 @@ open class Exchange: TimerHandler {
     public let api: APIKey
     /// The versions that this client supports.
     public let ours: ClosedRange<Int16>
-    let milliseconds: Int64
+    /// The time-out.
+    public let milliseconds: Int64
     /// Called once a request without a response was sent: Produce with acks=0.
     let sent: (() -> Void)?
     var state = State.waiting

@@ -46,6 +46,7 @@ public final class MetadataLog {
 
     public let log: PartitionLog
     let quorumState: QuorumStateFile
+    private(set) lazy var stateWriter = QuorumStateWriter(quorumState, in: log.directory)
     let snapshots: SnapshotFiles
     private let retention: MetadataRetention
     let logger: Logger

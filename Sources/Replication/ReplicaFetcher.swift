@@ -381,6 +381,8 @@ final class ReplicaFetcher {
         _ now: Duration
     ) {
         let log = replica.log
+        // A truncation would block the lane on that disk at once, and appends when the page cache is full.
+        if log.directory.activity.pace == .hanging { return delay(replica, now) }
         do {
             switch fetched.result {
             case .records(let records):

@@ -218,6 +218,9 @@ public protocol FileSystem: AnyObject, Sendable {
 
     func space(at path: String) throws(IOError) -> VolumeSpace
 
+    /// Returns a function that reads the counters of the disk with `path`, and never waits for that disk.
+    func diskCounters(at path: String) -> @Sendable () -> DiskCounters
+
     /// Takes the exclusive lock file at `path` (created when absent); throws `busy` while another process
     /// holds it.
     func lock(_ path: String) throws(IOError) -> any DirectoryLock
@@ -229,6 +232,9 @@ public protocol FileSystem: AnyObject, Sendable {
 extension FileSystem {
     /// Does nothing: a file system without users.
     public func makePrivate(_ path: String) throws(IOError) {}
+
+    /// Counts nothing: a file system without a device.
+    public func diskCounters(at path: String) -> @Sendable () -> DiskCounters { { DiskCounters() } }
 
     /// As `OpenDirectory.sync`. Where no descriptor is left nothing has been synced, and nothing lost.
     public func syncDirectory(_ path: String) throws(IOError) { try openDirectory(path).sync() }

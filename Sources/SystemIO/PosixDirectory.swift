@@ -3,13 +3,16 @@ final class PosixDirectory: OpenDirectory {
     /// The directory's descriptor, in the form that append queues take.
     let file: PosixFile
 
-    init(path: String, _ descriptor: consuming OwnedDescriptor) {
-        file = PosixFile(path: path, descriptor: descriptor, isWritable: false, syncMethod: .directory)
+    init(path: String, _ descriptor: consuming OwnedDescriptor, disturbed: DisturbedDisk? = nil) {
+        file = PosixFile(
+            path: path, descriptor: descriptor, isWritable: false, syncMethod: .directory,
+            disturbed: disturbed)
     }
 
     var path: String { file.path }
 
     func sync() throws(IOError) {
+        file.disturbed?.waitToSync()
         guard let errno = file.syncMethod.sync(file.descriptor) else { return }
         if let failure = file.syncMethod.failure(errno, path: path) { throw failure }
     }

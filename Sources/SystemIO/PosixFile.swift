@@ -15,10 +15,13 @@ public final class PosixFile: File {
     /// which the gate takes for a bug; so the question is answered here, before it.
     let isWritable: Bool
     let syncMethod: SyncMethod
+    let disturbed: DisturbedDisk?
 
     init(
-        path: String, descriptor: consuming OwnedDescriptor, isWritable: Bool, syncMethod: SyncMethod = .data
+        path: String, descriptor: consuming OwnedDescriptor, isWritable: Bool, syncMethod: SyncMethod = .data,
+        disturbed: DisturbedDisk? = nil
     ) {
+        self.disturbed = disturbed
         self.syncMethod = syncMethod
         self.path = path
         owned = descriptor
@@ -62,6 +65,7 @@ public final class PosixFile: File {
 
     public func write(_ slices: [BufferSlice], at position: Int64) throws(IOError) {
         try checkWritable(.write)
+        disturbed?.waitToWrite()
         var cursor = WriteCursor(slices)
         var place = position
         while cursor.remaining > 0 {
@@ -105,6 +109,7 @@ public final class PosixFile: File {
     }
 
     public func sync(_ kind: SyncKind) throws(IOError) {
+        disturbed?.waitToSync()
         _ = try SystemCall.run(.sync, path) {
             switch kind {
             case .data: fdatasync(descriptor)

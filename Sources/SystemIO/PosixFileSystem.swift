@@ -5,7 +5,10 @@ internal import Glibc
 /// The kernel's files and directories. Files are made with mode 0644, directories with 0755, less the
 /// process's umask.
 public final class PosixFileSystem: FileSystem {
-    public init() {}
+    /// Injects faults for tests; otherwise nil.
+    public let disturbed: DisturbedDisk?
+
+    public init(disturbed: DisturbedDisk? = nil) { self.disturbed = disturbed }
 
     public func open(_ path: String, _ mode: OpenMode) throws(IOError) -> any File {
         let flags =
@@ -22,7 +25,7 @@ public final class PosixFileSystem: FileSystem {
         if mode == .createSynced { _ = SystemCall.once { fcntl(descriptor.rawValue, F_SETFL, __O_DIRECT) } }
         return PosixFile(
             path: path, descriptor: descriptor, isWritable: mode != .read,
-            syncMethod: mode == .createSynced ? .byWrite : .data)
+            syncMethod: mode == .createSynced ? .byWrite : .data, disturbed: disturbed)
     }
 
     /// Every descriptor is closed in a process that this one becomes (O_CLOEXEC).
@@ -125,14 +128,26 @@ public final class PosixFileSystem: FileSystem {
     }
 
     public func openDirectory(_ path: String) throws(IOError) -> any OpenDirectory {
-        PosixDirectory(path: path, try Self.openDescriptor(.open, path, O_RDONLY | O_DIRECTORY))
+        PosixDirectory(
+            path: path, try Self.openDescriptor(.open, path, O_RDONLY | O_DIRECTORY), disturbed: disturbed)
     }
 
     public func space(at path: String) throws(IOError) -> VolumeSpace {
         var status = statvfs()
         _ = try SystemCall.run(.space, path) { statvfs(path, &status) }
         let unit = Int64(status.f_frsize)
-        return VolumeSpace(available: Int64(status.f_bavail) * unit, total: Int64(status.f_blocks) * unit)
+        let available = disturbed?.disturbance == .full ? 0 : Int64(status.f_bavail) * unit
+        return VolumeSpace(available: available, total: Int64(status.f_blocks) * unit)
+    }
+
+    public func diskCounters(at path: String) -> @Sendable () -> DiskCounters {
+        var status = stat()
+        let device = SystemCall.once({ stat(path, &status) }) == nil ? UInt64(status.st_dev) : 0
+        return { [disturbed] in
+            // The real device goes on working for other processes, unlike the one that is imitated.
+            if disturbed?.disturbance != nil { return DiskCounters() }
+            return DiskCounters(statistics: KernelText.content(of: "/proc/diskstats"), device: device)
+        }
     }
 
     public func makePrivate(_ path: String) throws(IOError) {

@@ -115,10 +115,12 @@ enum ServerCommand {
             settings[BrokerSettings.httpEnabled]
             ? AdminServer(HTTPSettings(settings), timeSource: clock, logger: logger) : nil
         let hasGivenUp = Locked(false)
+        let faults = settings[BrokerSettings.diskFaultFile].map { DisturbedDisk(path: $0) }
         let node: BrokerNode
         do throws(BrokerStartError) {
             node = try BrokerNode(
-                configuration, fileSystem: PosixFileSystem(), timeSource: clock, logger: logger, http: http
+                configuration, fileSystem: PosixFileSystem(disturbed: faults), timeSource: clock,
+                logger: logger, http: http
             ) {
                 hasGivenUp.withLock { $0 = true }
                 StopSignals.raise()

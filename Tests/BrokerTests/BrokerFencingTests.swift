@@ -42,7 +42,7 @@ import Testing
     @Test("A broker that cannot be reached for another reason is left to its session")
     func cutOff() throws {
         let cluster = try Cluster(port: try Self.closedPort())
-        cluster.controller.fixture.core.peers.isolatedNodes = [2]
+        cluster.controller.fixture.core.peers.isolate(from: [2], ignoring: [2])
         cluster.probe(milliseconds: 3_000)
         #expect(cluster.isFenced == false)
     }

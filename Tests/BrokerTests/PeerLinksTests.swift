@@ -19,16 +19,35 @@ import Testing
         }
     }
 
-    @Test("A request to an isolated node fails at once, without a connection")
+    @Test("A request to an isolated node gets no answer until its time is up")
     func isolated() throws {
         let fixture = try LaneFixture()
         let address = NodeAddress(host: "127.0.0.1", port: try fixture.listen())
-        fixture.core.peers.isolatedNodes = [2]
-        guard case .unreachable(let attempts) = Asked(fixture, address).error else {
-            Issue.record("the request has not failed")
+        fixture.core.peers.isolate(from: [2], ignoring: [2])
+        let asked = Asked(fixture, address)
+        fixture.advance(milliseconds: 999)
+        #expect(asked.error == nil)
+        fixture.advance(milliseconds: 2)
+        guard case .timedOut? = asked.error else {
+            Issue.record("the request has not timed out")
             return
         }
-        #expect("\(attempts)".contains("cut off"))
+    }
+
+    @Test("A request that has waited for a cut to end is answered then")
+    func healed() throws {
+        let fixture = try LaneFixture()
+        let address = NodeAddress(host: "127.0.0.1", port: try fixture.listen())
+        fixture.core.peers.isolate(from: [1], ignoring: [])
+        var clusterID: String?
+        fixture.core.peers.ask(
+            DescribeClusterRequest(), of: 1, at: address, .partitions, milliseconds: 1_000
+        ) { clusterID = (try? $0.get())?.body.clusterID }
+        fixture.settle()
+        #expect(clusterID == nil)
+        fixture.core.peers.isolate(from: [], ignoring: [])
+        fixture.settle()
+        #expect(clusterID == fixture.core.clusterID)
     }
 
     @Test("A request is answered over the link, which opens on first use")

@@ -43,7 +43,7 @@ import Testing
     @Test("A request to an isolated node is lost without a report")
     func isolated() throws {
         let fixture = try LaneFixture()
-        fixture.core.peers.isolatedNodes = [2]
+        fixture.core.peers.isolate(from: [2], ignoring: [2])
         let port = try Socket.listen().port()
         #expect(failure(fixture, port: port, after: 3_000) == nil)
     }

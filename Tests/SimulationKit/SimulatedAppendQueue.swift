@@ -27,6 +27,8 @@ public final class SimulatedAppendQueue: AppendQueue {
     private let process: Incarnation
     /// Of requests that are submitted from now on.
     public var pace: Pace
+    /// When the disk begins a request that is submitted at a moment: later while it stalls.
+    public var begin: (UInt64) -> UInt64 = { $0 }
     private var generator: SeededGenerator
     private var queued: [Request] = []
     private var inFlight: [Request] = []
@@ -113,7 +115,7 @@ public final class SimulatedAppendQueue: AppendQueue {
         let range: ClosedRange<UInt64> =
             if case .writing = request.stage { pace.write } else { pace.sync }
         request.dueNanoseconds =
-            disk.clock.monotonicNanoseconds() + UInt64.random(in: range, using: &generator)
+            begin(disk.clock.monotonicNanoseconds()) + UInt64.random(in: range, using: &generator)
     }
 
     @discardableResult

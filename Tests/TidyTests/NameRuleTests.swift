@@ -34,7 +34,8 @@ private let otherKeys: [String: [String]] = [
         "Broker/Quotas/QuotaRules.swift", "DMQClient/ClientProperties.swift",
     ],
     "listeners, hosts and paths from the node's settings": [
-        "Broker/Node/", "Broker/Lane/BlockingWork.swift", "Broker/Lane/LaneMaintenance.swift",
+        "Broker/Node/", "Broker/Disks/",
+        "Broker/Lane/BlockingWork.swift", "Broker/Lane/LaneMaintenance.swift",
         "Broker/Metrics/NodeMetrics+Logs.swift", "AdminHTTP/AcceptedHosts.swift",
     ],
     "words of the program itself": [

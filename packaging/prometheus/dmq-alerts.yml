@@ -40,6 +40,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.path }} on {{ $labels.instance }} has failed"
+      - alert: DmqLogDirectorySlow
+        expr: dmq_log_directory_slow == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.path }} on {{ $labels.instance }} is slow or hangs"
       - alert: DmqUnderReplicatedPartitions
         expr: sum by (job) (dmq_under_replicated_partitions) > 0
         for: 10m

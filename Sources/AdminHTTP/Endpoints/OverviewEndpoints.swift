@@ -42,6 +42,7 @@ enum OverviewEndpoints {
             .object([
                 SchemaField("broker", .count), SchemaField("path", .text),
                 SchemaField("isOffline", .boolean),
+                SchemaField("trouble", .orNull(.text), "SLOW, HANGING or FULL: other brokers take over"),
                 SchemaField("freeBytes", .orNull(.count)), SchemaField("totalBytes", .orNull(.count)),
             ])
         ),
@@ -61,11 +62,12 @@ enum OverviewEndpoints {
         let reserveByteCount: Int64
 
         var isOffline: Bool { result.errorCode != .none }
+        var trouble: DiskTrouble? { result.troubleCode.flatMap { DiskTrouble(rawValue: $0) } }
 
         var problems: [DirectoryProblem] {
             DirectoryProblem.all(
                 isOffline: isOffline, freeByteCount: result.usableBytes, totalByteCount: result.totalBytes,
-                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount)
+                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount, trouble: trouble)
         }
     }
 
@@ -187,6 +189,7 @@ enum OverviewEndpoints {
         json.field("broker", directory.broker)
         json.field("path", directory.result.logDir)
         json.field("isOffline", directory.isOffline)
+        json.field("trouble", directory.trouble.map { "\($0)".uppercased() })
         json.field("freeBytes", directory.result.usableBytes < 0 ? nil : directory.result.usableBytes)
         json.field("totalBytes", directory.result.totalBytes < 0 ? nil : directory.result.totalBytes)
     }

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RaftController
@@ -32,6 +33,10 @@ enum LogDirectoryHandlers {
         let isCopy: Bool
     }
 
+    /// A slow or hanging disk may block a lane. Its replicas are left out then, so that the answer can name
+    /// the disk.
+    private static let blockedLaneMilliseconds: Int64 = 500
+
     private static func describe(_ request: DescribeLogDirsRequest, _ context: RequestContext) {
         let wanted = request.topics.map { topics in
             Set(
@@ -39,7 +44,11 @@ enum LogDirectoryHandlers {
                     topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
                 })
         }
-        context.broker.gatherFromAll { broker in
+        let isTroubled = context.core.logs.store.directories.contains {
+            $0.directory.activity.pace != .normal
+        }
+        context.broker.gatherFromAll(atMostMilliseconds: isTroubled ? blockedLaneMilliseconds : nil) {
+            broker in
             (
                 replicas: replicas(of: broker, wanted),
                 lost: broker.core.replicas.lostRecords.recentCounts(now: broker.core.monotonicTime)
@@ -88,12 +97,14 @@ enum LogDirectoryHandlers {
         else { return refuse(path, "it is offline", context) }
         let space: VolumeSpace
         do {
-            space = try opened.directory.fileSystem.space(at: path)
+            // Some file systems need the disk to answer this.
+            let known = opened.directory.activity.pace == .normal ? nil : opened.directory.space
+            if let known { space = known } else { space = try opened.directory.fileSystem.space(at: path) }
         } catch {
             return refuse(path, "\(error)", context)
         }
         let byTopic = NameDictionary(grouping: replicas, by: \.partition.topic)
-        return DirectoryAnswer(
+        var answer = DirectoryAnswer(
             logDir: path,
             topics: byTopic.sorted { $0.key < $1.key }.map { topic, replicas in
                 TopicAnswer(
@@ -105,6 +116,8 @@ enum LogDirectoryHandlers {
                     })
             }, totalBytes: space.total, usableBytes: space.available,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
+        answer.troubleCode = opened.directory.trouble?.rawValue
+        return answer
     }
 
     // MARK: Moving

@@ -18,6 +18,10 @@ enum BlockingResource: Hashable, Sendable {
     /// A log directory, for the small reads of look-ups and coordinators, which must not queue behind
     /// backfills.
     case lookUps(in: String)
+    /// The `DiskMonitor` of a log directory, which waits for time to pass.
+    case watch(of: String)
+    /// A log directory, for its `DiskProbe`.
+    case probes(of: String)
     case metadataSnapshots
     case certificates
 }

@@ -26,12 +26,15 @@ extension BrokerLane {
     }
 
     /// Calls `work` on every lane, then `done` here with the answers.
+    /// - Parameter limit: after this many milliseconds `done` gets the answers that have come.
     func gatherFromAll<Answer: Sendable>(
+        atMostMilliseconds limit: Int64? = nil,
         work: @escaping @Sendable (BrokerLane) -> Answer, done: @escaping ([Answer]) -> Void
     ) {
         let gathering = Gathering<Answer?>(count: siblings.all.count, lost: nil) {
             done($0.compactMap { $0 })
         }
+        if let limit { core.lane.schedule(afterMilliseconds: limit) { gathering.finish() } }
         for other in siblings.all where other !== self {
             gather(from: other, gathering, [other.index]) { [work($0)] }
         }
@@ -58,7 +61,7 @@ private final class Gathering<Answer>: @unchecked Sendable {
     // @unchecked: carried through other lanes, touched on the one that asked.
     var pendingCount = 1
     private var answers: [Answer]
-    private let done: ([Answer]) -> Void
+    private var done: (([Answer]) -> Void)?
 
     init(count: Int, lost: Answer, _ done: @escaping ([Answer]) -> Void) {
         answers = Array(repeating: lost, count: count)
@@ -68,6 +71,9 @@ private final class Gathering<Answer>: @unchecked Sendable {
     func recordAnswers(_ some: [Answer], for numbers: [Int]) {
         for (number, answer) in zip(numbers, some) { answers[number] = answer }
         pendingCount -= 1
-        if pendingCount == 0 { done(answers) }
+        if pendingCount == 0 { finish() }
     }
+
+    /// Only the first call has an effect.
+    func finish() { done.take()?(answers) }
 }

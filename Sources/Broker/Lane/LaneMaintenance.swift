@@ -120,7 +120,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         guard isNeeded else { return then() }
         let lane = core.lane
         let isSent = workers.submit(for: .maintenance(of: directory.path)) {
-            work()
+            directory.activity.measure(work)
             // A lane that has ended has closed its logs, which writes a later checkpoint.
             lane.perform(then)
         }

@@ -109,6 +109,12 @@ extension NodeMetrics {
         write("dmq_log_directory_full", .gauge, "1 while appends are rejected because too little is free") {
             $0.lacksRoom ? 1 : 0
         }
+        write("dmq_log_directory_slow", .gauge, "1 while the disk is slow or hangs, until it has recovered") {
+            $0.pace == .normal ? 0 : 1
+        }
+        write("dmq_log_directory_hanging", .gauge, "1 while the disk does not answer") {
+            $0.pace == .hanging ? 1 : 0
+        }
         write("dmq_log_directory_free_bytes", .gauge, "free space on the volume of the log directory") {
             $0.availableByteCount.map { Int($0) }
         }

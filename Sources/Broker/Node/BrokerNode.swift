@@ -24,6 +24,8 @@ public final class BrokerNode: @unchecked Sendable {
     private let gaveUp: @Sendable () -> Void
     private let resolver: NameResolver
     private let workers: BlockingWork
+    /// Paces the monitors of disks, which run on `workers`.
+    private let monitorPause: Pause
     /// Nil if compaction is switched off.
     private let cleaner: CleanerThreads?
     /// Recovers the logs of a node that has joined its cluster.
@@ -80,17 +82,20 @@ public final class BrokerNode: @unchecked Sendable {
         } catch {
             throw .system(error)
         }
+        let (workers, monitorPause) = (BlockingWork(name: "dmq-disk"), Pause())
         let platform = NodeAssembly.Platform(
             lanes: group.lanes, fileSystem: fileSystem,
             makeAppendQueue: { lane throws(IOError) in
-                try Self.makeQueue(for: lane, appendQueue, configuration, logger)
+                let queue = try Self.makeQueue(for: lane, appendQueue, configuration, logger)
+                return Self.disturbed(queue, of: lane, fileSystem)
             },
-            workers: BlockingWork(name: "dmq-disk"), copier: ReplicaCopier(timeSource: timeSource),
-            resolver: NameResolver(),
+            workers: workers, diskThreads: .on(workers, monitorPause),
+            copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
             }, journalOptions: JournalOptions(laneCount: group.lanes.count))
-        workers = platform.workers
+        self.workers = workers
+        self.monitorPause = monitorPause
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
         Self.checkReplicaSelector(configuration, logger)
@@ -115,6 +120,16 @@ public final class BrokerNode: @unchecked Sendable {
         if let given { return try given() }
         // Only the first lane logs what the kernel refuses.
         return try AppendQueues.make(configuration.appendQueue, log: lane.index == 0 ? logger : .silent)
+    }
+
+    /// Applies the faults that are injected into `fileSystem`, if it has any, to a lane's queue too.
+    private static func disturbed(
+        _ queue: any AppendQueue, of lane: Lane, _ fileSystem: any FileSystem
+    ) -> any AppendQueue {
+        guard let disk = (fileSystem as? PosixFileSystem)?.disturbed else { return queue }
+        return DisturbedAppendQueue(queue, disk) { [unowned lane] reminder in
+            lane.schedule(afterMilliseconds: DisturbedDisk.retryMilliseconds, reminder)
+        }
     }
 
     private static func bindListeners(
@@ -252,6 +267,7 @@ public final class BrokerNode: @unchecked Sendable {
         lanes.performAndWait { $0.endServices() }
         cleaner?.stop()
         settings.copier.stop()
+        monitorPause.end()
         workers.finish()
         let serviceThreads = lanes.first.services.compactMap { $0.threads }
         for threads in serviceThreads { threads.finishBeforeLanes() }

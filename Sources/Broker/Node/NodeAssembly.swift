@@ -43,6 +43,7 @@ final class NodeAssembly: @unchecked Sendable {
         /// Makes the queue through which a lane writes to `fileSystem`.
         let makeAppendQueue: (Lane) throws(IOError) -> any AppendQueue
         let workers: BlockingWork
+        let diskThreads: DiskThreads
         let copier: ReplicaCopier
         let resolver: NameResolver
         /// Runs jobs of the start, side by side if it can, and returns when all have ended.
@@ -211,7 +212,7 @@ final class NodeAssembly: @unchecked Sendable {
         settings.updateConnectionLimits()
         isolation = Isolation(lanes, platform.fileSystem)
         isolation?.start()
-        DirectoryWatch(core, controller, gaveUp: gaveUp).start()
+        DirectoryWatch(core, controller, threads: platform.diskThreads, gaveUp: gaveUp).start()
         NodeTLSWatch(configuration.security.tls.sources, core.lane, platform.workers, logger).start()
         for tokens in configuration.security.tokens.values {
             _ = authentication.keys.load(tokens, for: nil, core) {}

@@ -65,8 +65,11 @@ final class PeerLinks {
     private var isClosed = false
     /// The numbers of `Use.waiting` that have an open request.
     private var waiting: Set<Int> = []
-    /// Nodes that this one is cut off from, see `Isolation`.
-    var isolatedNodes: Set<Int32> = []
+    /// Nodes that the requests of this one do not reach, see `Isolation`.
+    private(set) var isolatedNodes: Set<Int32> = []
+    /// Nodes whose requests do not reach this one.
+    private(set) var ignoredNodes: Set<Int32> = []
+    private lazy var held = HeldRequests(lane)
 
     /// - Parameters:
     ///   - configuration: of connections to brokers.
@@ -87,7 +90,7 @@ final class PeerLinks {
     func send(_ exchange: Exchange, to node: Int32, at address: NodeAddress, _ use: Use) {
         if isClosed { return exchange.fail(.closed) }
         if isolatedNodes.contains(node) {
-            return exchange.fail(.unreachable(attempts: ["\(node): cut off"]))
+            return held.add(HeldRequests.Request(exchange: exchange, node: node, address: address, use: use))
         }
         let key = Key(node: node, use: use)
         let link =
@@ -147,6 +150,18 @@ final class PeerLinks {
     /// Fails the unanswered requests to a node, so that other nodes are asked instead.
     func abandon(_ node: Int32, _ uses: [Use], _ reason: String) {
         for use in uses { links[Key(node: node, use: use)]?.abandon(reason) }
+        for request in held.remove(where: { $0.node == node && uses.contains($0.use) }) {
+            request.exchange.fail(.unreachable(attempts: ["\(node): \(reason)"]))
+        }
+    }
+
+    /// Sets `isolatedNodes` and `ignoredNodes`, and sends the requests that have waited for a cut to end.
+    func isolate(from unreachable: Set<Int32>, ignoring ignored: Set<Int32>) {
+        isolatedNodes = unreachable
+        ignoredNodes = ignored
+        for request in held.remove(where: { !unreachable.contains($0.node) }) {
+            send(request.exchange, to: request.node, at: request.address, request.use)
+        }
     }
 
     /// Closes all connections; unanswered requests fail.
@@ -155,5 +170,6 @@ final class PeerLinks {
         let open = links
         links = [:]
         for link in open.values { link.close() }
+        for request in held.remove(where: { _ in true }) { request.exchange.fail(.closed) }
     }
 }

@@ -91,8 +91,8 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         let caller = state.caller(of: parsed.header)
         let api = apis[parsed.header.rawAPIKey]
         if state.isWatched { watch(state, ticket.connection, parsed.header, api) }
-        if let node = caller.nodeID, core.peers.isolatedNodes.contains(node) {
-            return ticket.connection.close(because: "node \(node) is cut off")
+        if let node = caller.nodeID, core.peers.ignoredNodes.contains(node) {
+            return ignore(ticket, of: node)
         }
         guard let api else { return refuse(ticket, parsed.header, "this API is not served") }
         let context = RequestContext.make(
@@ -114,6 +114,17 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         }
         serve(api, frame, parsed, context)
     }
+
+    /// Leaves the request of a node that is cut off unanswered. Later responses would wait behind it,
+    /// so the connection is closed when the sender has long noticed the silence.
+    private func ignore(_ ticket: ResponseTicket, of node: Int32) {
+        let connection = ticket.connection
+        core.lane.schedule(afterMilliseconds: Self.silenceMilliseconds) {
+            connection.close(because: "node \(node) is cut off")
+        }
+    }
+
+    private static let silenceMilliseconds: Int64 = 10_000
 
     private func serve(
         _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext

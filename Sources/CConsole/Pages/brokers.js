@@ -31,7 +31,8 @@ export function brokersPage(view) {
                 .filter((directory) => directory.broker === broker.brokerId)
                 .map((directory) => h('div', data(directory.path), h('small', directory.isOffline
                     ? tag('failed', 'error')
-                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)} free`))) },
+                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)} free`,
+                directory.trouble && [' ', tag(directory.trouble.toLowerCase(), 'error')]))) },
         ], state.brokers, { label: 'Brokers' }),
         h('h2', 'Controllers'), table([
             { name: 'Node', cell: (voter) => voter.nodeId },

@@ -93,7 +93,8 @@ function showState(element, now, last) {
             { name: 'Free disk space', cell: (broker) => now.directories
                 .filter((directory) => directory.broker === broker.brokerId)
                 .map((directory) => h('div', directory.isOffline ? tag('failed', 'error')
-                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)}`)) },
+                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)}`,
+                directory.trouble && [' ', tag(directory.trouble.toLowerCase(), 'error')])) },
         ], now.brokers, { label: 'Brokers' }),
         h('p.quiet', 'Cluster ', data(now.clusterId, 'code'), `, dmq ${now.release}.`));
 }

@@ -140,8 +140,20 @@ public struct LogDirectoryDescription: Sendable {
         public let isFuture: Bool
     }
 
+    /// Why other brokers take over from a directory that is online.
+    public enum Trouble: Int8, Sendable {
+        /// Its disk stalls again and again.
+        case slow = 1
+        /// Its disk does not answer.
+        case hanging = 2
+        /// It refuses records.
+        case full = 3
+    }
+
     public let broker: Int32
     public let path: String
+    /// Nil while the directory is well. Kafka's brokers do not report it.
+    public let trouble: Trouble?
     /// Why the directory is offline; nil if it is online.
     public let fault: String?
     /// Size of the volume; nil if the broker is too old to send it, like the free space.

@@ -51,6 +51,22 @@ public enum CrashedReplicasField {
     }
 }
 
+/// In `DescribeLogDirsResponse.DescribeLogDirsResult`: Why the directory should hold no leaders: 1 slow, 2
+/// hanging, 3 full. Left out while it is well.
+public enum DirectoryTroubleField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `FetchRequest`: The position of the request among those of the follower's lane. Requests that a
 /// follower sends over two connections can arrive out of order.
 public enum FetchNumberField {

@@ -139,6 +139,7 @@ final class Journal {
         nextSequence += 1
         mayDelay = true
         writeStart = wave.now
+        wave.syncs.note(1)
     }
 
     private func finishFrame(_ file: JournalFile) {
@@ -313,6 +314,7 @@ final class Journal {
 
     /// Called by the file when one of its requests has ended.
     func handle(_ event: JournalFile.Event, failure: IOError?) {
+        if event == .frameWritten { wave.syncs.note(-1) }
         guard let file, state != .failed else { return }
         if let failure { return handle(failure, of: event) }
         switch event {

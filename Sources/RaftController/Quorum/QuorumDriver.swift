@@ -158,7 +158,7 @@ final class QuorumDriver: PartitionLogObserver {
     @discardableResult
     func resume() -> Bool {
         if node != nil { return true }
-        if failure != nil || log.log.directory.isFull { return false }
+        if failure != nil || log.stateWriter.isWriting || log.log.directory.isFull { return false }
         do throws(MetadataLogError) {
             // Sync first: the failed write truncated the log, and a new `RaftNode` assumes a durable log.
             do { try log.log.syncNow() } catch { throw .log(error) }
@@ -383,15 +383,16 @@ final class QuorumDriver: PartitionLogObserver {
     }
 
     private func persist(_ promise: QuorumPromise, _ token: PersistToken) {
-        do {
-            try log.quorumState.write(QuorumState(promise))
-        } catch {
-            // Without a durable epoch and vote this node could vote twice, so it must leave the quorum.
-            if case .io(let reason) = error { log.log.directory.fail(reason) }
-            return fail(
-                because: "quorum-state cannot be written: \(error); repair the disk and restart the node")
+        log.stateWriter.write(QuorumState(promise)) { [weak self, life] error in
+            guard let self, life == self.life else { return }
+            if let error {
+                // Without a durable epoch and vote this node could vote twice, so it must leave the quorum.
+                let remedy = "repair the disk and restart the node"
+                return fail(because: "quorum-state cannot be written: \(error); \(remedy)")
+            }
+            node?.complete(.persisted(token), now: now)
+            run()
         }
-        node?.complete(.persisted(token), now: now)
     }
 
     private func append(_ batches: [RaftBatch], _ ticket: LogTicket) {

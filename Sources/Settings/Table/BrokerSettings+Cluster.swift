@@ -32,7 +32,7 @@ extension BrokerSettings {
     public static let isolationFile = BrokerSetting<String?>(
         "dmq.isolation.file", default: nil,
         meaning: "for testing network partitions: a file with the IDs of nodes from which this"
-            + " node cuts itself off; read ten times a second")
+            + " node cuts itself off, with > before an ID only for its own requests; read ten times a second")
     public static let heartbeatMilliseconds = BrokerSetting<Int>(
         "broker.heartbeat.interval.ms", default: 2000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between a broker's heartbeats to the controller")

@@ -62,6 +62,14 @@ extension BrokerSettings {
         "dmq.disk.reserve.bytes", default: 128 << 20, .atLeast(0), .bytes,
         meaning: "appends to a log directory are rejected while its volume has fewer free bytes"
             + " than this; the metadata log may use the reserve")
+    public static let diskTimeoutMilliseconds = BrokerSetting<Int>(
+        "dmq.disk.timeout.ms", default: 5000, .integers(100...3_600_000), .milliseconds,
+        meaning: "other brokers take over from a log directory whose disk stalls for this many"
+            + " milliseconds, at once or in sum")
+    public static let diskFaultFile = BrokerSetting<String?>(
+        "dmq.disk.fault.file", default: nil,
+        meaning: "for testing disk faults: a file that says slow MS, stall MS PERIOD, hang, freeze"
+            + " or full; read up to ten times a second")
     public static let syncDelayMilliseconds = BrokerSetting<Int>(
         "dmq.sync.delay.ms", default: 5, .integers(0...100), .milliseconds,
         meaning: "milliseconds for which a sync may be delayed to cover more of a fast stream of"
@@ -77,7 +85,8 @@ extension BrokerSettings {
             retentionCheckMilliseconds.descriptor, recoveryPointCheckpointMilliseconds.descriptor,
             startOffsetCheckpointMilliseconds.descriptor, recoveryThreads.descriptor,
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
-            diskReserveBytes.descriptor, syncDelayMilliseconds.descriptor, segmentRecycleBytes.descriptor,
+            diskReserveBytes.descriptor, diskTimeoutMilliseconds.descriptor, diskFaultFile.descriptor,
+            syncDelayMilliseconds.descriptor, segmentRecycleBytes.descriptor,
         ])
 
     public static let cleanerEnabled = BrokerSetting<Bool>(

@@ -11,10 +11,13 @@ public final class Pause: @unchecked Sendable {
     public init() {}
 
     /// Blocks the calling thread for `nanoseconds`, or until `end`.
-    public func wait(nanoseconds: UInt64) {
+    /// - Returns: false after `end`.
+    @discardableResult
+    public func wait(nanoseconds: UInt64) -> Bool {
         let deadline = clock.monotonicNanoseconds().addingSaturated(nanoseconds)
-        monitor.locked {
+        return monitor.locked {
             while !isOver && monitor.wait(untilMonotonic: deadline) {}
+            return !isOver
         }
     }
 

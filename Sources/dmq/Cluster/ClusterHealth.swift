@@ -105,7 +105,8 @@ struct ClusterHealth {
         let problems = DirectoryProblem.all(
             isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
             totalByteCount: directory.totalByteCount, reserveByteCount: reserve,
-            lostRecordCount: directory.lostRecordCount)
+            lostRecordCount: directory.lostRecordCount,
+            trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) })
         for problem in problems {
             switch problem {
             case .lostRecords(let count):
@@ -120,6 +121,9 @@ struct ClusterHealth {
                     problem.isSevere,
                     "\(name) is full and accepts no records: \(ByteCountText.format(free)) free"
                         + (reserve > 0 ? ", \(ByteCountText.format(reserve)) reserved" : ""))
+            case .slow: add(problem.isSevere, "\(name) is slow: its disk stalls; check or replace the disk")
+            case .hanging:
+                add(problem.isSevere, "\(name) hangs: its disk does not answer; check or replace the disk")
             case .nearlyFull: advice.append(Advice(text: "\(name) is nearly full", command: "dmq log-dirs"))
             }
         }

@@ -43,6 +43,7 @@ enum LogDirectoriesCommand {
             json.field("broker", directory.broker)
             json.field("path", directory.path)
             json.field("error", directory.fault)
+            json.field("trouble", directory.trouble.map { "\($0)" })
             json.field("totalByteCount", directory.totalByteCount)
             json.field("usableByteCount", directory.usableByteCount)
             json.array("partitions") { json in
@@ -59,6 +60,14 @@ enum LogDirectoriesCommand {
         }
     }
 
+    private static func text(_ trouble: LogDirectoryDescription.Trouble) -> String {
+        switch trouble {
+        case .slow: "slow: check or replace the disk"
+        case .hanging: "hanging: check or replace the disk"
+        case .full: "full: free some space"
+        }
+    }
+
     private static func text(
         _ directory: LogDirectoryDescription, isDetailed: Bool, _ output: Output
     ) throws {
@@ -70,6 +79,7 @@ enum LogDirectoriesCommand {
             line +=
                 "\(ByteCountText.format(total)), \(counted(directory.replicas.count, "partition"))"
             if let usable = directory.usableByteCount { line += ", \(ByteCountText.format(usable)) free" }
+            if let trouble = directory.trouble { line += ", \(text(trouble))" }
         }
         try output.line(line)
         if !isDetailed { return }

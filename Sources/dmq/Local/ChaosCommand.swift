@@ -4,11 +4,15 @@ internal import CommandLineKit
 import DMQClient
 import SystemIO
 
-/// `dmq chaos`: simulates failures of machines and networks in a cluster of `dmq up`.
+/// `dmq chaos`: simulates failures of machines, networks and disks in a cluster of `dmq up`.
 enum ChaosCommand {
     private enum Action: String, CommandAction {
-        case kill, pause, partition
+        case kill, pause, partition, cut
         case killLeader = "kill-leader"
+        case slowDisk = "slow-disk"
+        case stallDisk = "stall-disk"
+        case hangDisk = "hang-disk"
+        case fillDisk = "fill-disk"
     }
 
     static let command = Subcommand(description: description) { (action: Action, command) in
@@ -18,15 +22,44 @@ enum ChaosCommand {
         guard node.processID > 0 else {
             throw CommandFailure("node \(id) does not run; start it with dmq up")
         }
+        func disturb(_ state: String, _ disturbance: DiskDisturbance) throws -> Int32 {
+            let disk = "the disk of node \(id)"
+            return try hold(command, "\(disk) \(state)", "\(disk) works again") { isDisturbed in
+                try cluster.disturbDisk(of: id, isDisturbed ? disturbance : nil)
+            }
+        }
+        func milliseconds(_ option: String) -> UInt64 {
+            UInt64(clamping: command.duration(option).wholeMilliseconds)
+        }
         switch action {
         case .pause:
             return try hold(command, "node \(id) is paused", "node \(id) goes on") { isPaused in
                 try ChildProcess.send(isPaused ? .pause : .resume, to: node.processID)
             }
         case .partition:
-            return try hold(command, "node \(id) is isolated", "node \(id) is connected again") { isApart in
-                try isolate(node, in: cluster, isApart)
+            let others = try peers(of: id, command, cluster)
+            let begin =
+                "node \(id) is isolated" + (command.arguments.count > 1 ? " from \(list(others))" : "")
+            return try hold(command, begin, "node \(id) is connected again") { isApart in
+                try cluster.isolate(id, from: others, isApart)
             }
+        case .cut:
+            let others = try peers(of: id, command, cluster)
+            let (senders, receivers) = command.flag("incoming") ? (others, [id]) : ([id], others)
+            let requests = "requests from \(list(senders)) to \(list(receivers))"
+            return try hold(command, "\(requests) are dropped", "\(requests) arrive again") { isCut in
+                try cluster.cut(senders, to: receivers, isCut)
+            }
+        case .slowDisk: return try disturb("is slow", .slow(milliseconds: milliseconds("delay")))
+        case .stallDisk:
+            let (stall, period) = (milliseconds("stall"), milliseconds("every"))
+            guard stall < period else {
+                throw CommandLineError.badValue(
+                    option: "--every", value: command.text("every"), reason: "it must be longer than --stall")
+            }
+            return try disturb("stalls repeatedly", .stall(milliseconds: stall, periodMilliseconds: period))
+        case .hangDisk: return try disturb("hangs", command.flag("writes") ? .freeze : .hang)
+        case .fillDisk: return try disturb("is full", .full)
         case .kill, .killLeader:
             try ChildProcess.send(.kill, to: node.processID)
             try say("node \(id) was killed")
@@ -57,9 +90,11 @@ enum ChaosCommand {
     private static let duration = CommandOption("for", .duration, default: "10s", summary: "how long")
     private static let nodeArgument = CommandArguments(
         "NODE", count: 0...1, "its ID [the one that leads the metadata]")
+    private static let linkArguments = CommandArguments(
+        "NODE", count: 0...9, "its ID [the one that leads the metadata], then those of the other nodes [all]")
 
     private static let description = CommandDescription(
-        name: "chaos", summary: "Kills, pauses and isolates nodes of a cluster that dmq up runs.",
+        name: "chaos", summary: "Causes failures of nodes, links and disks in a cluster that dmq up runs.",
         options: [LocalCluster.directoryOption],
         subcommands: [
             CommandDescription(
@@ -73,20 +108,75 @@ enum ChaosCommand {
                 examples: [CommandExample("dmq chaos pause 2 --for 5s", "it does nothing for 5 seconds")]),
             CommandDescription(
                 name: "partition", summary: "Isolates a node from the others; clients still reach it.",
-                options: [duration], arguments: nodeArgument),
-        ])
+                options: [duration], arguments: linkArguments,
+                examples: [CommandExample("dmq chaos partition 1 2", "both still reach node 3")]),
+            CommandDescription(
+                name: "cut", summary: "Drops the requests of a node to others; theirs are still answered.",
+                options: [
+                    duration, CommandOption("incoming", .flag, summary: "drop their requests to it instead"),
+                ], arguments: linkArguments,
+                examples: [
+                    CommandExample("dmq chaos cut 1 2", "node 1 cannot reach node 2"),
+                    CommandExample("dmq chaos cut 3 --incoming", "no node can reach node 3"),
+                ]),
+        ] + diskActions)
+
+    /// Long enough for the cluster to react.
+    private static let diskDuration = CommandOption("for", .duration, default: "30s", summary: "how long")
+
+    private static let diskActions = [
+        CommandDescription(
+            name: "slow-disk", summary: "Delays each sync of a node's disk.",
+            options: [
+                diskDuration, CommandOption("delay", .duration, default: "1s", summary: "by how much"),
+            ],
+            arguments: nodeArgument),
+        CommandDescription(
+            name: "stall-disk", summary: "Stops the syncs of a node's disk again and again.",
+            options: [
+                diskDuration, CommandOption("stall", .duration, default: "4s", summary: "length of a stall"),
+                CommandOption(
+                    "every", .duration, default: "5s", summary: "from one stall's start to the next"),
+            ], arguments: nodeArgument),
+        CommandDescription(
+            name: "hang-disk", summary: "Stops the syncs of a node's disk.",
+            options: [
+                diskDuration,
+                CommandOption("writes", .flag, summary: "block writes too, like a frozen file system"),
+            ], arguments: nodeArgument,
+            examples: [CommandExample("dmq chaos hang-disk 2", "other nodes take over its partitions")]),
+        CommandDescription(
+            name: "fill-disk", summary: "Makes a node find no free space on its disk.",
+            options: [diskDuration], arguments: nodeArgument),
+    ]
+
+    private static func list(_ ids: [Int]) -> String {
+        (ids.count == 1 ? "node " : "nodes ") + ids.map { "\($0)" }.joined(separator: ", ")
+    }
+
+    private static func number(_ text: String) throws -> Int {
+        guard let id = Int(text) else {
+            throw CommandLineError.badValue(
+                option: "NODE", value: text, reason: "it must be the number of a node")
+        }
+        return id
+    }
+
+    /// The nodes that follow the first one on the command line, else all others.
+    private static func peers(of id: Int, _ command: ParsedCommand, _ cluster: LocalCluster) throws -> [Int] {
+        let named = try command.arguments.dropFirst().map { try cluster.node(number($0)).id }
+        if named.contains(id) {
+            throw CommandLineError.badValue(
+                option: "NODE", value: "\(id)", reason: "a node has no link to itself")
+        }
+        return cluster.nodes.map(\.id).filter { named.isEmpty ? $0 != id : named.contains($0) }
+    }
 
     private static func say(_ text: String) throws { try StandardStream.output.write("\(text)\n") }
 
     /// The node of the command line, else the active controller.
     private static func chosen(_ command: ParsedCommand, _ cluster: LocalCluster) async throws -> Int {
-        if let text = command.arguments.first {
-            guard let id = Int(text) else {
-                throw CommandLineError.badValue(
-                    option: "NODE", value: text, reason: "it must be the number of a node")
-            }
-            return id
-        }
+        if let text = command.arguments.first { return try number(text) }
         let client = try Client(
             ClientConfiguration(bootstrapServers: cluster.nodes.map { "127.0.0.1:\($0.port)" }))
         let leader: Int32?
@@ -101,16 +191,5 @@ enum ChaosCommand {
             throw CommandFailure("the cluster has no controller at the moment; try again")
         }
         return Int(leader)
-    }
-
-    /// Writes the files that tell each node which others to ignore; see `dmq.isolation.file`.
-    private static func isolate(_ node: LocalCluster.Node, in cluster: LocalCluster, _ isApart: Bool) throws {
-        let others = cluster.nodes.filter { $0.id != node.id }
-        try SmallFile.write(
-            cluster.isolationPath(node.id),
-            Array((isApart ? others.map { "\($0.id)" }.joined(separator: " ") : "").utf8))
-        for other in others {
-            try SmallFile.write(cluster.isolationPath(other.id), Array((isApart ? "\(node.id)" : "").utf8))
-        }
     }
 }

@@ -29,6 +29,8 @@ struct LocalCluster {
     func dataPath(_ id: Int) -> String { "\(directory)/node-\(id)" }
     /// Names the nodes that a node neither hears nor speaks to; see `dmq.isolation.file`.
     func isolationPath(_ id: Int) -> String { "\(directory)/node-\(id).isolated" }
+    /// Names the fault of a node's disk; see `dmq.disk.fault.file`.
+    func diskFaultPath(_ id: Int) -> String { "\(directory)/node-\(id).disk-fault" }
     /// Held by the `dmq up` that runs the nodes.
     static func lockPath(_ directory: String) -> String { "\(directory)/up.lock" }
 
@@ -50,7 +52,10 @@ struct LocalCluster {
                 + voting.map { "\($0.id)@127.0.0.1:\($0.port)" }.joined(separator: ",")
             : "controller.quorum.bootstrap.servers="
                 + voting.map { "127.0.0.1:\($0.port)" }.joined(separator: ",")
-        return ["node.id=\(node.id)", others, "dmq.isolation.file=\(isolationPath(node.id))"]
+        return [
+            "node.id=\(node.id)", others, "dmq.isolation.file=\(isolationPath(node.id))",
+            "dmq.disk.fault.file=\(diskFaultPath(node.id))",
+        ]
     }
 
     /// Writes the file for other commands.

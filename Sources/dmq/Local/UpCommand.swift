@@ -48,9 +48,8 @@ enum UpCommand {
         notes: [
             "It prints the addresses when all nodes serve clients, or the reason why they do not, with "
                 + "exit status 1.",
-            "dmq chaos kills, pauses and isolates its nodes. Ctrl-C stops it; the data are kept for the "
-                + "next time. More "
-                + "nodes than before join the cluster as brokers.",
+            "dmq chaos causes failures of its nodes, links and disks. Ctrl-C stops it; the data are kept "
+                + "for the next time. More nodes than before join the cluster as brokers.",
         ])
 
     /// Refuses settings before a node is started with them.
@@ -82,7 +81,10 @@ enum UpCommand {
         }
         defer { withExtendedLifetime(lock) {} }
         let (cluster, runningCount) = try LocalCluster.prepared(directory, count: count, port: port)
-        for node in cluster.nodes { try? files.remove(cluster.isolationPath(node.id)) }
+        for node in cluster.nodes {
+            try? files.remove(cluster.isolationPath(node.id))
+            try? files.remove(cluster.diskFaultPath(node.id))
+        }
         let running = Array(cluster.nodes.prefix(runningCount))
         let signals = try StopSignals.catchAll()
         let supervisor = NodeSupervisor(

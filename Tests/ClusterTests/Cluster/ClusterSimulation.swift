@@ -94,7 +94,7 @@ final class ClusterSimulation {
             "metadata.log.max.record.bytes.between.snapshots": "20000",
             "log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
             "log.cleaner.dedupe.buffer.size": "1048576", "log.cleaner.io.buffer.size": "65536",
-            "dmq.disk.reserve.bytes": "16384",
+            "dmq.disk.reserve.bytes": "16384", "dmq.disk.timeout.ms": "500",
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]

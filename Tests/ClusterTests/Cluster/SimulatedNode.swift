@@ -54,13 +54,16 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         let queues = process.lanes.map { _ in
             SimulatedAppendQueue(fileSystem, seed: SystemRandom.seed(), pace: server.pace)
         }
+        for queue in queues { queue.begin = { [unowned server] in server.beginning(ofRequestAt: $0) } }
         self.queues = queues
+        let threads = SimulatedDiskThreads(process, server)
         // Without threads, a lane does at once what it would hand to them.
         let workers = BlockingWork(name: "simulated")
         workers.finish()
         let platform = NodeAssembly.Platform(
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
-            workers: workers, copier: Self.copier(process, clock: clock), resolver: simulation.resolver,
+            workers: workers, diskThreads: threads.forMonitors, copier: Self.copier(process, clock: clock),
+            resolver: simulation.resolver,
             runJobs: { jobs in for job in jobs { job() } }, journalOptions: .small(seed: SystemRandom.seed()),
             coldReader: SimulatedMemoryPressure.reader(process))
         assembly = try NodeAssembly(
@@ -70,7 +73,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             throw LogStoreError.allOffline(reason: "one is left out")
         }
         memoryPressure = SimulatedMemoryPressure(server.disk, process, assembly.lanes)
-        for lane in assembly.lanes.all { lane.core.logs.fileWorker.submit = Self.fileThreads(process) }
+        for lane in assembly.lanes.all { lane.core.logs.fileWorker.submit = threads.forFileWork }
         cleaning = SimulatedCleaning(
             BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }
@@ -90,20 +93,6 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             guard let simulation = process?.simulation else { return false }
             simulation.schedule(after: simulation.random.next() % 100_000_000) { process?.run(work) }
             return true
-        }
-    }
-
-    /// A job of file work and its continuation are two events of the simulation.
-    private static func fileThreads(_ process: LaneProcess) -> FileWorker.Submit {
-        { [weak process] _, work, then in
-            guard let simulation = process?.simulation else { return }
-            simulation.schedule(after: simulation.random.next() % 3_000_000) { [weak process] in
-                process?.run(work)
-                guard let simulation = process?.simulation else { return }
-                simulation.schedule(after: simulation.random.next() % 1_000_000) { [weak process] in
-                    process?.run(then)
-                }
-            }
         }
     }
 

@@ -13,6 +13,8 @@ final class SimulatedServer {
     /// How long its disk takes.
     var pace: SimulatedAppendQueue.Pace { didSet { node?.setPace(pace) } }
     private let usualPace: SimulatedAppendQueue.Pace
+    /// How its disk stalls or hangs, and until when.
+    var disturbance: (kind: DiskDisturbance, end: UInt64)?
     /// Nil while nothing runs on it.
     var node: SimulatedNode? { didSet { directoryIDs = node?.directoryIDs ?? directoryIDs } }
     /// Of the disk that the last process has found.
@@ -43,10 +45,17 @@ final class SimulatedServer {
 
     func noteDamage() { isDamaged = true }
 
+    /// When the disk begins a request that is made at `moment`.
+    func beginning(ofRequestAt moment: UInt64) -> UInt64 {
+        guard let disturbance, moment < disturbance.end else { return moment }
+        return min(disturbance.kind.release(ofSyncAt: moment), disturbance.end)
+    }
+
     /// The disk works from now on, as fast as usual.
     func mendDisk() {
         disk.liftFaults()
         disk.setCapacity(nil)
         pace = usualPace
+        disturbance = nil
     }
 }

@@ -21,6 +21,8 @@ enum ClusterFault: String, CaseIterable, CustomTestStringConvertible {
 
     // Disks and clocks
     case slowDisk = "disks are slow"
+    case stallDisk = "disks stall again and again"
+    case hangDisk = "disks hang"
     case fullDisk = "disks are full"
     case failWrite = "writes fail"
     case failSync = "syncs fail"

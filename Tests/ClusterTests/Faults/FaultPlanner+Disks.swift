@@ -11,6 +11,11 @@ extension FaultPlanner {
         switch fault {
         case .slowDisk:
             server.pace = .init(write: 1_000_000...30_000_000, sync: 20_000_000...400_000_000)
+        case .stallDisk, .hangDisk:
+            let stall = DiskDisturbance.stall(milliseconds: 400, periodMilliseconds: 500)
+            let end = simulation.clock.monotonicNanoseconds() + draw(milliseconds: 2500)
+            server.disturbance = (fault == .hangDisk ? .hang : stall, end)
+            return
         case .fullDisk:
             server.disk.setCapacity(server.disk.usedByteCount + Int64(simulation.random.next() % (64 << 10)))
         default:

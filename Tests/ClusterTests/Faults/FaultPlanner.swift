@@ -62,7 +62,8 @@ final class FaultPlanner {
         case .delay, .reset, .repeatRequests, .compact: return
         // See `commitBegins`.
         case .failCoordinator: return
-        case .slowDisk, .fullDisk, .failWrite, .failSync: disturbDisk(of: server, fault)
+        case .slowDisk, .stallDisk, .hangDisk, .fullDisk, .failWrite, .failSync:
+            disturbDisk(of: server, fault)
         case .loseWrite, .flipBits: damageDisk(of: server, fault)
         case .shortenLogs: crashAll(shorteningLogsOf: server)
         case .wipe: replaceDisk(of: server)

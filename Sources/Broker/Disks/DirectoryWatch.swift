@@ -14,6 +14,7 @@ final class DirectoryWatch: TimerHandler, @unchecked Sendable {
 
     private let core: LaneCore
     private let controller: ControllerAccess
+    private let troubles: DiskTroubleReporter
     private let gaveUp: @Sendable () -> Void
     private var hasGivenUp = false
     /// Failed directories that were not reported to the controller yet, and when the failure was noticed, in
@@ -21,7 +22,11 @@ final class DirectoryWatch: TimerHandler, @unchecked Sendable {
     private var unreported: [String: UInt64] = [:]
 
     /// - Parameter gaveUp: called once, by the lane: the node is to be stopped.
-    init(_ core: LaneCore, _ controller: ControllerAccess, gaveUp: @escaping @Sendable () -> Void) {
+    init(
+        _ core: LaneCore, _ controller: ControllerAccess, threads: DiskThreads,
+        gaveUp: @escaping @Sendable () -> Void
+    ) {
+        troubles = DiskTroubleReporter(core, controller, threads: threads)
         self.core = core
         self.controller = controller
         self.gaveUp = gaveUp
@@ -42,6 +47,7 @@ final class DirectoryWatch: TimerHandler, @unchecked Sendable {
     private func look() {
         let store = core.logs.store
         store.watchDirectories()
+        troubles.update()
         let failed = store.directories.filter { $0.directory.failure != nil }
         if hasGivenUp || failed.isEmpty { return }
         if let metadata = core.logs[MetadataLog.partition]?.directory, metadata.failure != nil {

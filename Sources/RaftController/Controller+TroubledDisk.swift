@@ -1,0 +1,21 @@
+public import LogStorage
+internal import RaftConsensus
+
+/// What a controller does while the disk of its metadata log is slow, hanging or full.
+extension Controller {
+    /// Whether this node leads, and the other voters that have fetched within `limit` are a majority without
+    /// it.
+    public func hasSuccessors(within limit: Duration) -> Bool {
+        guard let description = quorum.description,
+            let now = description.voters.first(where: { $0.key.id == description.leaderID })?.lastFetch
+        else { return false }
+        let others = description.voters.filter { voter in
+            voter.key.id != description.leaderID && voter.lastFetch.map { now - $0 <= limit } == true
+        }
+        return others.count * 2 > description.voters.count
+    }
+
+    /// Has the election state be written by another thread while the disk is slow or hanging. The lane then
+    /// still finds the new leader, and sends its heartbeats there.
+    public func writeElectionState(with submit: FileWorker.Submit?) { quorum.log.stateWriter.submit = submit }
+}

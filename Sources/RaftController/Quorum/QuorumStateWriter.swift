@@ -1,0 +1,42 @@
+internal import Base
+internal import LogStorage
+internal import SystemIO
+
+/// Writes `quorum-state`: on the lane, which makes elections quickest, or on another thread while the disk is
+/// slow or hanging.
+final class QuorumStateWriter {
+    /// Nil: the lane always writes.
+    var submit: FileWorker.Submit?
+    /// Whether another thread writes the file now.
+    private(set) var isWriting = false
+    private let file: QuorumStateFile
+    private let directory: LogDirectory
+
+    init(_ file: QuorumStateFile, in directory: LogDirectory) {
+        self.file = file
+        self.directory = directory
+    }
+
+    /// An I/O error fails the log directory. Writes may not overlap.
+    /// - Parameter done: called on the lane when `state` is durable, or with the error.
+    func write(_ state: QuorumState, done: @escaping (StateFileError?) -> Void) {
+        let failure = Locked<StateFileError?>(nil)
+        let work: @Sendable () -> Void = { [file, directory] in
+            directory.activity.measure {
+                do throws(StateFileError) { try file.write(state) } catch { failure.withLock { $0 = error } }
+            }
+        }
+        let finish = { [self] in
+            isWriting = false
+            let error = failure.withLock { $0 }
+            if case .io(let reason)? = error { directory.fail(reason) }
+            done(error)
+        }
+        guard let submit, directory.activity.pace != .normal else {
+            work()
+            return finish()
+        }
+        isWriting = true
+        submit(directory, work, finish)
+    }
+}

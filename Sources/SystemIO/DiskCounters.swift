@@ -1,0 +1,35 @@
+internal import Base
+
+/// What a disk has completed since the machine started, for all processes: reads and writes together.
+public struct DiskCounters: Sendable, Equatable {
+    public var byteCount: UInt64
+    public var requestCount: UInt64
+
+    public init(byteCount: UInt64 = 0, requestCount: UInt64 = 0) {
+        self.byteCount = byteCount
+        self.requestCount = requestCount
+    }
+
+    /// Finds a device in the text of /proc/diskstats. File systems such as overlayfs, btrfs and ZFS have a
+    /// device number that is not listed: they get the sum of all disks, which includes theirs.
+    init(statistics: String, device: UInt64) {
+        self.init()
+        let major = (device >> 8) & 0xFFF
+        let minor = (device & 0xFF) | ((device >> 12) & 0xF_FF00)
+        for line in statistics.split(separator: "\n") {
+            let fields = line.split(separator: " ").prefix(10).map { UInt64($0) ?? 0 }
+            guard fields.count == 10 else { continue }
+            let bytes = fields[5].addingSaturated(fields[9]).multipliedSaturated(by: Self.sectorByteCount)
+            let requests = fields[3].addingSaturated(fields[7])
+            if fields[0] == major && fields[1] == minor {
+                self = DiskCounters(byteCount: bytes, requestCount: requests)
+                return
+            }
+            byteCount = byteCount.addingSaturated(bytes)
+            requestCount = requestCount.addingSaturated(requests)
+        }
+    }
+
+    /// The unit of /proc/diskstats, whatever the device's own sector size.
+    private static let sectorByteCount: UInt64 = 512
+}
