@@ -38,7 +38,7 @@ struct DiskHealthTests {
 
         mutating func stall(_ milliseconds: Int) {
             let end = now + milliseconds
-            run(milliseconds) { max($0 + 1, end) }
+            run(milliseconds, end: { max($0 + 1, end) })
         }
     }
 
@@ -76,7 +76,7 @@ struct DiskHealthTests {
     @Test("a disk that takes a second for each sync is slow until it is prompt again")
     func slow() {
         var disk = Disk()
-        disk.run(600_000) { $0 + 1010 }
+        disk.run(600_000, end: { $0 + 1010 })
         #expect(disk.troubles == [.slow] && disk.changes[0].time < 10_000)
         disk.run(12_000)
         #expect(disk.troubles == [.slow, nil])
@@ -118,7 +118,7 @@ struct DiskHealthTests {
         var disk = Disk()
         for _ in 0..<50 {
             disk.run(500, isOverdue: true)
-            disk.run(10_000, step: 10_000, isOverdue: true) { _ in .max }
+            disk.run(10_000, step: 10_000, isOverdue: true, end: { _ in .max })
         }
         #expect(disk.changes.isEmpty)
     }
