@@ -8,9 +8,9 @@ import Testing
 extension LastingFault {
     private static let millisecond: UInt64 = 1_000_000
 
-    fileprivate static let hangingDisk = disk("a disk hangs", .hang)
+    static let hangingDisk = disk("a disk hangs", .hang)
 
-    fileprivate static let disks = [
+    static let disks = [
         hangingDisk,
         disk("a disk stalls again and again", .stall(milliseconds: 800, periodMilliseconds: 1000)),
         disk("a disk is slow", .slow(milliseconds: 300)),
