@@ -33,12 +33,15 @@ extension BrokerLane {
     }
 
     /// Calls `work` on every lane, then `done` here with the answers.
+    /// - Parameter limit: after this many milliseconds `done` gets the answers that have come.
     func gatherFromAll<Answer: Sendable>(
+        atMostMilliseconds limit: Int64? = nil,
         work: @escaping @Sendable (BrokerLane) -> Answer, done: @escaping ([Answer]) -> Void
     ) {
         let gathering = Gathering<Answer?>(count: siblings.all.count, lost: nil) {
             done($0.compactMap { $0 })
         }
+        if let limit { core.lane.schedule(afterMilliseconds: limit) { gathering.finish() } }
         for other in siblings.all where other !== self {
             gather(from: other, awaiting: [], gathering, [other.index]) { [work($0)] }
         }
@@ -48,13 +51,14 @@ extension BrokerLane {
     /// As `gatherFromAll`, for work that lists or counts replicas and changes nothing. It is repeated if a
     /// replica has changed lanes meanwhile, which two lanes or none might have reported.
     func gatherFromAllReplicas<Answer: Sendable>(
-        attemptsLeft: Int = ReplicaTransfers.attemptLimit, work: @escaping @Sendable (BrokerLane) -> Answer,
-        done: @escaping ([Answer]) -> Void
+        atMostMilliseconds limit: Int64? = nil, attemptsLeft: Int = ReplicaTransfers.attemptLimit,
+        work: @escaping @Sendable (BrokerLane) -> Answer, done: @escaping ([Answer]) -> Void
     ) {
         let mark = siblings.transfers.endedCount
-        gatherFromAll(work: work) { [self] answers in
+        gatherFromAll(atMostMilliseconds: limit, work: work) { [self] answers in
             if siblings.transfers.begunCount == mark || attemptsLeft <= 1 { return done(answers) }
-            gatherFromAllReplicas(attemptsLeft: attemptsLeft - 1, work: work, done: done)
+            gatherFromAllReplicas(
+                atMostMilliseconds: limit, attemptsLeft: attemptsLeft - 1, work: work, done: done)
         }
     }
 
@@ -81,7 +85,7 @@ private final class Gathering<Answer>: @unchecked Sendable {
     // @unchecked: carried through other lanes, touched on the one that asked.
     var pendingCount = 1
     private var answers: [Answer]
-    private let done: ([Answer]) -> Void
+    private var done: (([Answer]) -> Void)?
 
     init(count: Int, lost: Answer, _ done: @escaping ([Answer]) -> Void) {
         answers = Array(repeating: lost, count: count)
@@ -91,6 +95,9 @@ private final class Gathering<Answer>: @unchecked Sendable {
     func recordAnswers(_ some: [Answer], for numbers: [Int]) {
         for (number, answer) in zip(numbers, some) { answers[number] = answer }
         pendingCount -= 1
-        if pendingCount == 0 { done(answers) }
+        if pendingCount == 0 { finish() }
     }
+
+    /// Only the first call has an effect.
+    func finish() { done.take()?(answers) }
 }
