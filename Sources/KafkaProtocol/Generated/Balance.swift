@@ -14,7 +14,7 @@ public struct BalanceRequest: RequestMessage {
     public static let apiKey = APIKey.balance
     /// What answers it.
     public typealias Response = BalanceResponse
-    public static let minimumByteCount = 16
+    public static let minimumByteCount = 17
 
     /// In all versions.
     public var operation: Int8
@@ -34,6 +34,9 @@ public struct BalanceRequest: RequestMessage {
     /// In all versions.
     public var maxMoves: Int32
 
+    /// In all versions, may be null.
+    public var topics: [String]?
+
     /// Tagged fields that this code does not know, by rising tags.
     public var unknownTaggedFields: [UnknownTaggedField] = []
 
@@ -43,7 +46,8 @@ public struct BalanceRequest: RequestMessage {
         validateOnly: Bool = false,
         brokerID: Int32 = -1,
         replacementID: Int32 = -1,
-        maxMoves: Int32 = 100
+        maxMoves: Int32 = 100,
+        topics: [String]? = nil
     ) {
         self.operation = operation
         self.includesLoad = includesLoad
@@ -51,6 +55,7 @@ public struct BalanceRequest: RequestMessage {
         self.brokerID = brokerID
         self.replacementID = replacementID
         self.maxMoves = maxMoves
+        self.topics = topics
     }
 
     @_optimize(none)
@@ -62,6 +67,7 @@ public struct BalanceRequest: RequestMessage {
         brokerID = try reader.int32("brokerID")
         replacementID = try reader.int32("replacementID")
         maxMoves = try reader.int32("maxMoves")
+        topics = try reader.optionalScalars("topics", mayBeNull: true)
         unknownTaggedFields = try reader.taggedFields()
     }
 
@@ -73,6 +79,7 @@ public struct BalanceRequest: RequestMessage {
         writer.int32(brokerID)
         writer.int32(replacementID)
         writer.int32(maxMoves)
+        try writer.optionalScalars(topics, "topics", mayBeNull: true)
         try writer.taggedFields(unknownTaggedFields)
     }
 }
@@ -86,7 +93,7 @@ public struct BalanceResponse: ResponseMessage {
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
     public static let apiKey = APIKey.balance
-    public static let minimumByteCount = 45
+    public static let minimumByteCount = 61
 
     /// In all versions.
     public var throttleTimeMilliseconds: Int32
@@ -119,6 +126,15 @@ public struct BalanceResponse: ResponseMessage {
     public var copyBytesPerSecond: Int64
 
     /// In all versions.
+    public var throttleBytesPerSecond: Int64
+
+    /// In all versions.
+    public var placedByHandCount: Int32
+
+    /// In all versions.
+    public var changedCount: Int32
+
+    /// In all versions.
     public var moves: [Move]
 
     /// In all versions.
@@ -141,6 +157,9 @@ public struct BalanceResponse: ResponseMessage {
         remainingBytes: Int64 = 0,
         remainingMilliseconds: Int64 = -1,
         copyBytesPerSecond: Int64 = 0,
+        throttleBytesPerSecond: Int64 = -1,
+        placedByHandCount: Int32 = 0,
+        changedCount: Int32 = 0,
         moves: [Move] = [],
         blockers: [Blocker] = [],
         brokers: [Broker] = []
@@ -155,6 +174,9 @@ public struct BalanceResponse: ResponseMessage {
         self.remainingBytes = remainingBytes
         self.remainingMilliseconds = remainingMilliseconds
         self.copyBytesPerSecond = copyBytesPerSecond
+        self.throttleBytesPerSecond = throttleBytesPerSecond
+        self.placedByHandCount = placedByHandCount
+        self.changedCount = changedCount
         self.moves = moves
         self.blockers = blockers
         self.brokers = brokers
@@ -173,6 +195,9 @@ public struct BalanceResponse: ResponseMessage {
         remainingBytes = try reader.int64("remainingBytes")
         remainingMilliseconds = try reader.int64("remainingMilliseconds")
         copyBytesPerSecond = try reader.int64("copyBytesPerSecond")
+        throttleBytesPerSecond = try reader.int64("throttleBytesPerSecond")
+        placedByHandCount = try reader.int32("placedByHandCount")
+        changedCount = try reader.int32("changedCount")
         moves = try reader.structures("moves")
         blockers = try reader.structures("blockers")
         brokers = try reader.structures("brokers")
@@ -191,6 +216,9 @@ public struct BalanceResponse: ResponseMessage {
         writer.int64(remainingBytes)
         writer.int64(remainingMilliseconds)
         writer.int64(copyBytesPerSecond)
+        writer.int64(throttleBytesPerSecond)
+        writer.int32(placedByHandCount)
+        writer.int32(changedCount)
         try writer.structures(moves, "moves")
         try writer.structures(blockers, "blockers")
         try writer.structures(brokers, "brokers")
@@ -209,6 +237,9 @@ public struct BalanceResponse: ResponseMessage {
         if lhs.remainingBytes != rhs.remainingBytes { return false }
         if lhs.remainingMilliseconds != rhs.remainingMilliseconds { return false }
         if lhs.copyBytesPerSecond != rhs.copyBytesPerSecond { return false }
+        if lhs.throttleBytesPerSecond != rhs.throttleBytesPerSecond { return false }
+        if lhs.placedByHandCount != rhs.placedByHandCount { return false }
+        if lhs.changedCount != rhs.changedCount { return false }
         if lhs.moves != rhs.moves { return false }
         if lhs.blockers != rhs.blockers { return false }
         if lhs.brokers != rhs.brokers { return false }
@@ -376,7 +407,7 @@ public struct BalanceResponse: ResponseMessage {
 
     /// What `brokers` holds.
     public struct Broker: WireStructure {
-        public static let minimumByteCount = 55
+        public static let minimumByteCount = 57
 
         /// In all versions.
         public var brokerID: Int32
@@ -386,6 +417,12 @@ public struct BalanceResponse: ResponseMessage {
 
         /// In all versions.
         public var state: String
+
+        /// In all versions, may be null.
+        public var detail: String?
+
+        /// In all versions.
+        public var isDraining: Bool
 
         /// In all versions.
         public var replicaCount: Int32
@@ -418,6 +455,8 @@ public struct BalanceResponse: ResponseMessage {
             brokerID: Int32 = 0,
             rack: String? = nil,
             state: String = "",
+            detail: String? = nil,
+            isDraining: Bool = false,
             replicaCount: Int32 = 0,
             leaderCount: Int32 = 0,
             bytes: Int64 = 0,
@@ -430,6 +469,8 @@ public struct BalanceResponse: ResponseMessage {
             self.brokerID = brokerID
             self.rack = rack
             self.state = state
+            self.detail = detail
+            self.isDraining = isDraining
             self.replicaCount = replicaCount
             self.leaderCount = leaderCount
             self.bytes = bytes
@@ -446,6 +487,8 @@ public struct BalanceResponse: ResponseMessage {
             brokerID = try reader.int32("brokerID")
             rack = try reader.optionalString("rack", mayBeNull: true)
             state = try reader.string("state")
+            detail = try reader.optionalString("detail", mayBeNull: true)
+            isDraining = try reader.bool("isDraining")
             replicaCount = try reader.int32("replicaCount")
             leaderCount = try reader.int32("leaderCount")
             bytes = try reader.int64("bytes")
@@ -462,6 +505,8 @@ public struct BalanceResponse: ResponseMessage {
             writer.int32(brokerID)
             try writer.optionalString(rack, "rack", mayBeNull: true)
             try writer.string(state, "state")
+            try writer.optionalString(detail, "detail", mayBeNull: true)
+            writer.bool(isDraining)
             writer.int32(replicaCount)
             writer.int32(leaderCount)
             writer.int64(bytes)

@@ -34,6 +34,22 @@ public enum CommitTimeQuestionField {
     }
 }
 
+/// In `AlterPartitionReassignmentsRequest`: A command of dmq has chosen the replicas, so the balancer may
+/// move them again.
+public enum ComputedPlacementField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `PartitionChangeRecord`: Replaces the crashed replicas of the partition. Without the field they stay.
 /// In `PartitionRecord`: The replicas that have crashed, with their log ends. Without the field there are
 /// none.
@@ -193,6 +209,22 @@ public enum OtherPrincipalField {
     /// Nil without the field.
     public static func text(in fields: [UnknownTaggedField]) -> String? {
         fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `PartitionChangeRecord`: Replaces who has chosen the replicas.
+/// In `PartitionRecord`: Who has chosen the replicas. Without the field the controller has.
+public enum PlacementField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
     }
 }
 

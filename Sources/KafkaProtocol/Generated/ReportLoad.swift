@@ -14,7 +14,7 @@ public struct ReportLoadRequest: RequestMessage {
     public static let apiKey = APIKey.reportLoad
     /// What answers it.
     public typealias Response = ReportLoadResponse
-    public static let minimumByteCount = 34
+    public static let minimumByteCount = 42
 
     /// A node's ID. In all versions.
     public var brokerID: Int32
@@ -29,7 +29,10 @@ public struct ReportLoadRequest: RequestMessage {
     public var laneCount: Int16
 
     /// In all versions.
-    public var produceLatencyMicros: Int64
+    public var produceCount: Int64
+
+    /// In all versions.
+    public var slowProduceCount: Int64
 
     /// In all versions.
     public var copyBytesPerSecond: Int64
@@ -48,7 +51,8 @@ public struct ReportLoadRequest: RequestMessage {
         brokerEpoch: Int64 = -1,
         isComplete: Bool = false,
         laneCount: Int16 = 0,
-        produceLatencyMicros: Int64 = -1,
+        produceCount: Int64 = 0,
+        slowProduceCount: Int64 = 0,
         copyBytesPerSecond: Int64 = 0,
         directories: [Directory] = [],
         topics: [Topic] = []
@@ -57,7 +61,8 @@ public struct ReportLoadRequest: RequestMessage {
         self.brokerEpoch = brokerEpoch
         self.isComplete = isComplete
         self.laneCount = laneCount
-        self.produceLatencyMicros = produceLatencyMicros
+        self.produceCount = produceCount
+        self.slowProduceCount = slowProduceCount
         self.copyBytesPerSecond = copyBytesPerSecond
         self.directories = directories
         self.topics = topics
@@ -70,7 +75,8 @@ public struct ReportLoadRequest: RequestMessage {
         brokerEpoch = try reader.int64("brokerEpoch")
         isComplete = try reader.bool("isComplete")
         laneCount = try reader.int16("laneCount")
-        produceLatencyMicros = try reader.int64("produceLatencyMicros")
+        produceCount = try reader.int64("produceCount")
+        slowProduceCount = try reader.int64("slowProduceCount")
         copyBytesPerSecond = try reader.int64("copyBytesPerSecond")
         directories = try reader.structures("directories")
         topics = try reader.structures("topics")
@@ -83,7 +89,8 @@ public struct ReportLoadRequest: RequestMessage {
         writer.int64(brokerEpoch)
         writer.bool(isComplete)
         writer.int16(laneCount)
-        writer.int64(produceLatencyMicros)
+        writer.int64(produceCount)
+        writer.int64(slowProduceCount)
         writer.int64(copyBytesPerSecond)
         try writer.structures(directories, "directories")
         try writer.structures(topics, "topics")
@@ -96,7 +103,8 @@ public struct ReportLoadRequest: RequestMessage {
         if lhs.brokerEpoch != rhs.brokerEpoch { return false }
         if lhs.isComplete != rhs.isComplete { return false }
         if lhs.laneCount != rhs.laneCount { return false }
-        if lhs.produceLatencyMicros != rhs.produceLatencyMicros { return false }
+        if lhs.produceCount != rhs.produceCount { return false }
+        if lhs.slowProduceCount != rhs.slowProduceCount { return false }
         if lhs.copyBytesPerSecond != rhs.copyBytesPerSecond { return false }
         if lhs.directories != rhs.directories { return false }
         if lhs.topics != rhs.topics { return false }
@@ -106,7 +114,7 @@ public struct ReportLoadRequest: RequestMessage {
 
     /// What `directories` holds.
     public struct Directory: WireStructure {
-        public static let minimumByteCount = 34
+        public static let minimumByteCount = 35
 
         /// In all versions.
         public var directoryID: DirectoryID
@@ -120,6 +128,9 @@ public struct ReportLoadRequest: RequestMessage {
         /// In all versions.
         public var freeBytes: Int64
 
+        /// In all versions.
+        public var acceptsReplicas: Bool
+
         /// Tagged fields that this code does not know, by rising tags.
         public var unknownTaggedFields: [UnknownTaggedField] = []
 
@@ -127,12 +138,14 @@ public struct ReportLoadRequest: RequestMessage {
             directoryID: DirectoryID = DirectoryID(.zero),
             path: String = "",
             totalBytes: Int64 = 0,
-            freeBytes: Int64 = 0
+            freeBytes: Int64 = 0,
+            acceptsReplicas: Bool = false
         ) {
             self.directoryID = directoryID
             self.path = path
             self.totalBytes = totalBytes
             self.freeBytes = freeBytes
+            self.acceptsReplicas = acceptsReplicas
         }
 
         @_optimize(none)
@@ -142,6 +155,7 @@ public struct ReportLoadRequest: RequestMessage {
             path = try reader.string("path")
             totalBytes = try reader.int64("totalBytes")
             freeBytes = try reader.int64("freeBytes")
+            acceptsReplicas = try reader.bool("acceptsReplicas")
             unknownTaggedFields = try reader.taggedFields()
         }
 
@@ -151,6 +165,7 @@ public struct ReportLoadRequest: RequestMessage {
             try writer.string(path, "path")
             writer.int64(totalBytes)
             writer.int64(freeBytes)
+            writer.bool(acceptsReplicas)
             try writer.taggedFields(unknownTaggedFields)
         }
     }
@@ -202,13 +217,16 @@ public struct ReportLoadRequest: RequestMessage {
 
     /// What `partitions` holds.
     public struct Partition: WireStructure {
-        public static let minimumByteCount = 33
+        public static let minimumByteCount = 34
 
         /// In all versions.
         public var partitionIndex: Int32
 
         /// In all versions.
         public var directory: Int16
+
+        /// In all versions.
+        public var isMoving: Bool
 
         /// In all versions.
         public var lane: Int16
@@ -228,6 +246,7 @@ public struct ReportLoadRequest: RequestMessage {
         public init(
             partitionIndex: Int32 = 0,
             directory: Int16 = 0,
+            isMoving: Bool = false,
             lane: Int16 = 0,
             bytes: Int64 = 0,
             bytesInPerSecond: Int64 = 0,
@@ -235,6 +254,7 @@ public struct ReportLoadRequest: RequestMessage {
         ) {
             self.partitionIndex = partitionIndex
             self.directory = directory
+            self.isMoving = isMoving
             self.lane = lane
             self.bytes = bytes
             self.bytesInPerSecond = bytesInPerSecond
@@ -246,6 +266,7 @@ public struct ReportLoadRequest: RequestMessage {
             self.init()
             partitionIndex = try reader.int32("partitionIndex")
             directory = try reader.int16("directory")
+            isMoving = try reader.bool("isMoving")
             lane = try reader.int16("lane")
             bytes = try reader.int64("bytes")
             bytesInPerSecond = try reader.int64("bytesInPerSecond")
@@ -257,6 +278,7 @@ public struct ReportLoadRequest: RequestMessage {
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.int32(partitionIndex)
             writer.int16(directory)
+            writer.bool(isMoving)
             writer.int16(lane)
             writer.int64(bytes)
             writer.int64(bytesInPerSecond)
@@ -275,7 +297,7 @@ public struct ReportLoadResponse: ResponseMessage {
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
     public static let apiKey = APIKey.reportLoad
-    public static let minimumByteCount = 21
+    public static let minimumByteCount = 17
 
     /// In all versions.
     public var throttleTimeMilliseconds: Int32
@@ -285,9 +307,6 @@ public struct ReportLoadResponse: ResponseMessage {
 
     /// In all versions.
     public var wantsComplete: Bool
-
-    /// In all versions.
-    public var nextReportMilliseconds: Int32
 
     /// In all versions.
     public var copyBytesPerSecond: Int64
@@ -302,14 +321,12 @@ public struct ReportLoadResponse: ResponseMessage {
         throttleTimeMilliseconds: Int32 = 0,
         errorCode: ErrorCode = ErrorCode(0),
         wantsComplete: Bool = false,
-        nextReportMilliseconds: Int32 = 0,
         copyBytesPerSecond: Int64 = -1,
         moves: [Move] = []
     ) {
         self.throttleTimeMilliseconds = throttleTimeMilliseconds
         self.errorCode = errorCode
         self.wantsComplete = wantsComplete
-        self.nextReportMilliseconds = nextReportMilliseconds
         self.copyBytesPerSecond = copyBytesPerSecond
         self.moves = moves
     }
@@ -320,7 +337,6 @@ public struct ReportLoadResponse: ResponseMessage {
         throttleTimeMilliseconds = try reader.int32("throttleTimeMilliseconds")
         errorCode = ErrorCode(try reader.int16("errorCode"))
         wantsComplete = try reader.bool("wantsComplete")
-        nextReportMilliseconds = try reader.int32("nextReportMilliseconds")
         copyBytesPerSecond = try reader.int64("copyBytesPerSecond")
         moves = try reader.structures("moves")
         unknownTaggedFields = try reader.taggedFields()
@@ -331,7 +347,6 @@ public struct ReportLoadResponse: ResponseMessage {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
         writer.bool(wantsComplete)
-        writer.int32(nextReportMilliseconds)
         writer.int64(copyBytesPerSecond)
         try writer.structures(moves, "moves")
         try writer.taggedFields(unknownTaggedFields)
@@ -342,7 +357,6 @@ public struct ReportLoadResponse: ResponseMessage {
         if lhs.throttleTimeMilliseconds != rhs.throttleTimeMilliseconds { return false }
         if lhs.errorCode != rhs.errorCode { return false }
         if lhs.wantsComplete != rhs.wantsComplete { return false }
-        if lhs.nextReportMilliseconds != rhs.nextReportMilliseconds { return false }
         if lhs.copyBytesPerSecond != rhs.copyBytesPerSecond { return false }
         if lhs.moves != rhs.moves { return false }
         if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
@@ -351,7 +365,7 @@ public struct ReportLoadResponse: ResponseMessage {
 
     /// What `moves` holds.
     public struct Move: WireStructure {
-        public static let minimumByteCount = 39
+        public static let minimumByteCount = 25
 
         /// In all versions.
         public var topicID: TopicID
@@ -360,7 +374,7 @@ public struct ReportLoadResponse: ResponseMessage {
         public var partitionIndex: Int32
 
         /// In all versions.
-        public var directoryID: DirectoryID
+        public var directory: Int16
 
         /// In all versions.
         public var lane: Int16
@@ -371,12 +385,12 @@ public struct ReportLoadResponse: ResponseMessage {
         public init(
             topicID: TopicID = TopicID(.zero),
             partitionIndex: Int32 = 0,
-            directoryID: DirectoryID = DirectoryID(.zero),
+            directory: Int16 = -1,
             lane: Int16 = -1
         ) {
             self.topicID = topicID
             self.partitionIndex = partitionIndex
-            self.directoryID = directoryID
+            self.directory = directory
             self.lane = lane
         }
 
@@ -385,7 +399,7 @@ public struct ReportLoadResponse: ResponseMessage {
             self.init()
             topicID = TopicID(try reader.uuid("topicID"))
             partitionIndex = try reader.int32("partitionIndex")
-            directoryID = DirectoryID(try reader.uuid("directoryID"))
+            directory = try reader.int16("directory")
             lane = try reader.int16("lane")
             unknownTaggedFields = try reader.taggedFields()
         }
@@ -394,7 +408,7 @@ public struct ReportLoadResponse: ResponseMessage {
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
             writer.uuid(topicID.rawValue)
             writer.int32(partitionIndex)
-            writer.uuid(directoryID.rawValue)
+            writer.int16(directory)
             writer.int16(lane)
             try writer.taggedFields(unknownTaggedFields)
         }
