@@ -31,6 +31,7 @@ extension MetadataDelta {
         changesProducerIDs = before.nextProducerID != after.nextProducerID
         changesCredentials = before.credentials != after.credentials
         changesAccessControl = before.accessControl != after.accessControl
+        changesBalancer = before.balancer != after.balancer
         coordination = CoordinationDelta(from: before.coordination, to: after.coordination)
     }
 }

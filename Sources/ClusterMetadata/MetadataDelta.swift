@@ -29,6 +29,7 @@ public struct MetadataDelta: Equatable, Sendable {
     public internal(set) var changesProducerIDs = false
     public internal(set) var changesCredentials = false
     public internal(set) var changesAccessControl = false
+    public internal(set) var changesBalancer = false
     public internal(set) var coordination = CoordinationDelta()
 
     public init() {}

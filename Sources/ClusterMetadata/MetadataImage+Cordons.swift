@@ -6,8 +6,9 @@ extension MetadataImage {
 
     /// Whether a broker accepts no new replicas at all. That is so if its setting `cordoned.log.dirs` is `*`,
     /// or if it has reported all of its log directories as cordoned. The first way works in every metadata
-    /// version.
+    /// version. A broker that the balancer drains counts as cordoned too.
     public func isCordoned(_ broker: BrokerImage) -> Bool {
+        if balancer.drains[broker.id] != nil { return true }
         let setting =
             configurations[.broker(broker.id)][Self.cordonSetting]
             ?? configurations[.allBrokers][Self.cordonSetting]

@@ -51,6 +51,7 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var accessControl = AccessControlImage()
     /// The sessions, leases and keys of the coordination service for applications.
     public private(set) var coordination = CoordinationImage()
+    public private(set) var balancer = BalancerImage()
     /// The level of each enabled feature, including `metadata.version`.
     public private(set) var features: [String: Int16] = [:]
     /// The first producer ID that has not been allocated to any broker.
@@ -91,6 +92,9 @@ public struct MetadataImage: Equatable, Sendable {
             try applyToBrokers(record, &delta)
         case .configuration(let record) where record.resourceType == CoordinationRecord.resourceType:
             try coordination.apply(try CoordinationRecord(record), noting: &delta.coordination)
+        case .configuration(let record) where record.resourceType == BalancerImage.resourceType:
+            balancer.apply(record)
+            delta.changesBalancer = true
         case .configuration(let record):
             if let resource = configurations.set(record) { delta.noteConfiguration(resource) }
         case .clientQuota(let record): delta.noteQuota(clientQuotas.set(record))
@@ -219,6 +223,7 @@ public struct MetadataImage: Equatable, Sendable {
         credentials.appendRecords(to: &records)
         accessControl.appendRecords(to: &records)
         coordination.appendRecords(to: &records)
+        records += balancer.records(since: BalancerImage())
         try body(records)
     }
 

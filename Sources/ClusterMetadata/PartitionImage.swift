@@ -22,6 +22,8 @@ public struct PartitionImage: Equatable, Sendable {
     /// Increases with each change to the partition's metadata.
     public internal(set) var partitionEpoch: Int32
     public internal(set) var leaderRecoveryState: LeaderRecoveryState
+    /// Whether a user has chosen the replicas, and whether the balancer is moving them.
+    public internal(set) var placement: Placement
     /// The fields that are empty for most partitions, such as those of a reassignment. They are kept in a
     /// separate object, so that a partition without them stores only a nil reference.
     private var rare: Rare?
@@ -103,6 +105,7 @@ public struct PartitionImage: Equatable, Sendable {
         leaderEpoch = record.leaderEpoch
         partitionEpoch = record.partitionEpoch
         leaderRecoveryState = LeaderRecoveryState(rawValue: record.leaderRecoveryState) ?? .recovered
+        placement = Placement(record.unknownTaggedFields) ?? Placement()
         rare = Rare(
             removing: record.removingReplicas, adding: record.addingReplicas,
             eligible: record.eligibleLeaderReplicas ?? [],
@@ -136,6 +139,9 @@ public struct PartitionImage: Equatable, Sendable {
         if let state = LeaderRecoveryState(rawValue: change.leaderRecoveryState) {
             leaderRecoveryState = state
         }
+        // The end of a reassignment, and one that replaces it, are not the balancer's unless they say so.
+        if change.addingReplicas != nil || change.removingReplicas != nil { placement.moveReason = 0 }
+        if let new = Placement(change.unknownTaggedFields) { placement = new }
         if rare != nil || change.removingReplicas != nil || change.addingReplicas != nil
             || change.eligibleLeaderReplicas != nil || change.lastKnownEligibleLeaderReplicas != nil
         {
@@ -182,6 +188,7 @@ public struct PartitionImage: Equatable, Sendable {
         if hasEligible, !crashedReplicas.isEmpty {
             record.unknownTaggedFields = [CrashedReplicasField.make(crashedReplicas)]
         }
+        if placement != Placement() { record.unknownTaggedFields.append(placement.field) }
         return record
     }
 }

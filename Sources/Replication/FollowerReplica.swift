@@ -27,6 +27,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private lazy var observer = ObserverRelay(to: self)
     /// How many answers of leaders wait for file work of the log.
     var fileWaitCount = 0
+    public var meter = ReplicaMeter()
 
     init(log: PartitionLog, assignment: PartitionAssignment) {
         self.log = log
@@ -45,12 +46,10 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
 
     var isSynced: Bool { log.configuration.durability == .synced }
 
-    /// Whether fetches wait for the follower's throttle. As in Kafka, a replica that is in sync, or has all
-    /// committed records, does not.
-    func isThrottled(nodeID: Int32) -> Bool {
-        guard assignment.isThrottledAsFollower, !assignment.inSyncReplicas.contains(nodeID) else {
-            return false
-        }
+    /// Whether fetches wait for the throttles that apply to the replica. As in Kafka, a replica that is in
+    /// sync, or has all committed records, does not.
+    func obeysThrottles(nodeID: Int32) -> Bool {
+        if assignment.inSyncReplicas.contains(nodeID) { return false }
         return leaderOffsets.map { log.logEndOffset < $0.highWatermark } ?? true
     }
 
@@ -117,6 +116,9 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if hasEnded { throw .notLeader(partition) }
         return try readLog(from: offset, maximumByteCount: maximumByteCount, limit: limit, access: access)
     }
+
+    /// Another leader would not relieve a follower of its consumers, so they are not counted.
+    public func noteConsumed(byteCount: Int) {}
 
     public func wait(_ waiter: any FetchWaiter, part: Int, limit: ReadLimit) {
         fetchWaiters.add(waiter, part: part)

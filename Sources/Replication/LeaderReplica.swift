@@ -37,6 +37,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// Set when the partition is led elsewhere or deleted; nothing is done any more.
     private(set) var endReason: ReplicaError?
     private lazy var observer = ObserverRelay(to: self)
+    public var meter = ReplicaMeter()
 
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
@@ -150,6 +151,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } catch {
             throw .log(partition, error)
         }
+        meter.bytesIn &+= batches.byteCount
         let endOffset = result.lastOffset + 1
         switch acks {
         case .none:
@@ -163,6 +165,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         return Appended(result: result, isAcknowledged: false)
     }
+
+    public func noteConsumed(byteCount: Int) { meter.bytesOut &+= byteCount }
 
     /// Whether producers wait for the acknowledgement of an append.
     public var hasWaitingAppends: Bool { produceWaiters.written.count + produceWaiters.committed.count > 0 }

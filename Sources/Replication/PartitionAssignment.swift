@@ -23,6 +23,8 @@ public struct PartitionAssignment: Sendable, Equatable {
     public var isThrottledAsLeader = false
     /// Whether this broker, while it is not in sync, fetches as `follower.replication.throttled.rate` allows.
     public var isThrottledAsFollower = false
+    /// Whether the balancer is adding this broker's replica, which then fetches as its throttle allows.
+    public var isBalancerCopy = false
     /// By which the broker counts the traffic of the topic.
     public var topicNumber = 0
 

@@ -17,6 +17,9 @@ public protocol ReadableReplica: AnyObject {
         from offset: Offset, maximumByteCount: Int, limit: ReadLimit, access: DiskAccess
     ) throws(ReplicaError) -> LogReadResult
 
+    /// Counts records that a consumer gets.
+    func noteConsumed(byteCount: Int)
+
     /// `waiter` is told once, when there may be more to read, or the replica has another role or leader.
     func wait(_ waiter: any FetchWaiter, part: Int, limit: ReadLimit)
 }

@@ -19,6 +19,8 @@ final class ReplicaContext {
     var nodeID: Int32 = -1
     /// Whether replicas were ever named in `follower.replication.throttled.replicas`.
     var mayThrottle = false
+    var hasBalancerCopies = false
+    var copiedByteCount = 0
     var settings = ReplicationSettings()
     /// Of registered brokers that are neither fenced nor in controlled shutdown, by node ID.
     var brokerEpochs: [Int32: Int64] = [:]

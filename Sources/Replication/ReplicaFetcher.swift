@@ -144,10 +144,12 @@ final class ReplicaFetcher {
 
     /// Leaves throttled replicas out of the next requests while their rate is exceeded. What the poll that is
     /// under way brings of them is still taken.
-    private func throttle(_ now: Duration) {
-        guard let pause = context.throttles.follower.pause(now: now) else { return }
+    private func obey(
+        _ throttle: ReplicationThrottle, _ now: Duration, where applies: (FollowerReplica) -> Bool
+    ) {
+        guard let pause = throttle.pause(now: now) else { return }
         for replica in replicas.values
-        where isActive(replica) && replica.isThrottled(nodeID: context.nodeID)
+        where applies(replica) && isActive(replica) && replica.obeysThrottles(nodeID: context.nodeID)
             && (poll.number == nil || replica.fetchState.session == nil)
         {
             delay(replica, until: now + pause, isThrottled: true)
@@ -178,7 +180,10 @@ final class ReplicaFetcher {
         if !delayed.isEmpty {
             for replica in delayed where isDue(replica, now) { revive(replica) }
         }
-        if context.mayThrottle { throttle(now) }
+        if context.mayThrottle {
+            obey(context.throttles.follower, now) { $0.assignment.isThrottledAsFollower }
+        }
+        if context.hasBalancerCopies { obey(context.throttles.copies, now) { $0.assignment.isBalancerCopy } }
         if poll.isDue(now), !awaitsSyncs(now), let request = makePoll() { requests.append(request) }
         // A leader that does not answer polls is not asked in another way.
         if immediate.isDue(now), poll.number != nil, let request = makeImmediate(now) {
@@ -387,6 +392,10 @@ final class ReplicaFetcher {
                 // Also of replicas that are in sync, so that all together keep to the rate.
                 if replica.assignment.isThrottledAsFollower {
                     context.throttles.follower.record(records?.byteCount ?? 0, now: now)
+                }
+                if replica.assignment.isBalancerCopy, let records {
+                    context.throttles.copies.record(records.byteCount, now: now)
+                    context.copiedByteCount &+= records.byteCount
                 }
                 if replica.endsUnconfirmed(at: fetched.logStartOffset, nodeID: context.nodeID) {
                     try replica.startAnew(at: fetched.logStartOffset)

@@ -56,6 +56,16 @@ public final class ReplicaManager {
 
     public var throttles: ReplicationThrottles { context.throttles }
 
+    /// Whether replicas may have `PartitionAssignment.isBalancerCopy`. While none has, fetches need not ask
+    /// for that throttle.
+    public var hasBalancerCopies: Bool {
+        get { context.hasBalancerCopies }
+        set { context.hasBalancerCopies = newValue }
+    }
+
+    /// The bytes that the balancer's copies have fetched since the last call.
+    public func takeCopiedByteCount() -> Int { exchange(&context.copiedByteCount, with: 0) }
+
     public var inSyncChanges: InSyncChanges { context.inSyncChanges }
 
     public var lostRecords: LostRecords { context.lostRecords }

@@ -35,6 +35,16 @@ public final class ReplicationThrottle: Sendable {
         }
     }
 
+    /// Changes a rate that is steered all the time. Unlike `setRate`, it does not forgive the excess.
+    /// - Parameter rate: bytes per second; nil: without limit.
+    public func steer(to rate: Int64?, now: Duration) {
+        state.withLock {
+            $0.advance(to: now)
+            $0.rate = rate.map { max($0, 1) }
+            if rate == nil { $0.excess = 0 }
+        }
+    }
+
     /// Counts bytes of throttled partitions.
     public func record(_ byteCount: Int, now: Duration) {
         if byteCount == 0 { return }
@@ -72,6 +82,8 @@ public struct ReplicationThrottles: Sendable {
     public let leader = ReplicationThrottle()
     /// `follower.replication.throttled.rate`
     public let follower = ReplicationThrottle()
+    /// For the copies that the balancer has this broker fetch.
+    public let copies = ReplicationThrottle()
 
     public init() {}
 }

@@ -28,8 +28,11 @@ public struct AlterPartitionReassignments: ControllerCommand {
     public var targets: [Target]
     /// Whether a reassignment may change a partition's replication factor (KIP-860).
     public var allowsFactorChange: Bool
+    /// Whether a user has chosen the replicas, so that the balancer leaves them where they are.
+    public var isByHand: Bool
 
-    public init(_ targets: [Target], allowsFactorChange: Bool = true) {
+    public init(_ targets: [Target], allowsFactorChange: Bool = true, isByHand: Bool = false) {
+        self.isByHand = isByHand
         self.targets = targets
         self.allowsFactorChange = allowsFactorChange
     }
@@ -66,7 +69,7 @@ public struct AlterPartitionReassignments: ControllerCommand {
         let replicas: [Int32]
         if let wanted = target.replicas {
             replicas = wanted
-            try check(wanted, for: partition, image, policy)
+            try Self.check(wanted, for: partition, allowsFactorChange: allowsFactorChange, image, policy)
         } else {
             replicas = try replicasToReturnTo(target.partition, partition, rules)
         }
@@ -75,7 +78,15 @@ public struct AlterPartitionReassignments: ControllerCommand {
         transition.reassignment = Reassignment(
             partition, to: replicas, minimumInSync: rules.minimumInSyncReplicas)
         transition.keepsLeader = true
-        return transition.record()
+        // Also where the replicas stay the same: the user wants them there.
+        let placement = Placement(
+            isByHand: partition.placement.isByHand || isByHand && target.replicas != nil)
+        if placement == partition.placement { return transition.record() }
+        var record =
+            transition.record()
+            ?? PartitionChangeRecord(partitionID: target.partition.partition, topicID: topicID)
+        record.unknownTaggedFields.append(placement.field)
+        return record
     }
 
     /// Returns the replicas that a partition gets back when its reassignment is cancelled. Throws if no
@@ -98,8 +109,10 @@ public struct AlterPartitionReassignments: ControllerCommand {
         return replicas
     }
 
-    private func check(
-        _ replicas: [Int32], for partition: PartitionImage, _ image: MetadataImage, _ policy: CommandPolicy
+    /// Throws if a partition cannot have these replicas.
+    static func check(
+        _ replicas: [Int32], for partition: PartitionImage, allowsFactorChange: Bool, _ image: MetadataImage,
+        _ policy: CommandPolicy
     ) throws(CommandRefusal) {
         guard !replicas.isEmpty else {
             throw CommandRefusal(.invalidReplicaAssignment, "a partition needs a replica, none is named")

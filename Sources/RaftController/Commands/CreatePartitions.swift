@@ -112,7 +112,10 @@ public struct CreatePartitions: MutatingCommand {
             replicas = (0..<added).map { _ in placer.place(factor) }
         }
         return replicas.enumerated().map { index, list in
-            .partition(NewPartition.record(topic.id, present + Int32(index), replicas: list, image))
+            .partition(
+                NewPartition.record(
+                    topic.id, present + Int32(index), replicas: list, isByHand: growth.assignments != nil,
+                    image))
         }
     }
 }

@@ -139,7 +139,9 @@ public struct CreateTopics: MutatingCommand {
         for (number, replicas) in assignments.enumerated() {
             records.append(
                 .partition(
-                    NewPartition.record(id, Int32(number), replicas: replicas, draft.image)))
+                    NewPartition.record(
+                        id, Int32(number), replicas: replicas, isByHand: !topic.assignments.isEmpty,
+                        draft.image)))
         }
         try context.checkCount(draft.records.count + records.count)
         try context.policy.partitionLimit?.check(
@@ -230,16 +232,18 @@ enum NewPartition {
     /// Returns the record that creates a partition. All replicas on active brokers start in sync, because all
     /// logs are still empty.
     static func record(
-        _ topicID: TopicID, _ number: Int32, replicas: [Int32], _ image: MetadataImage
+        _ topicID: TopicID, _ number: Int32, replicas: [Int32], isByHand: Bool, _ image: MetadataImage
     ) -> PartitionRecord {
         let active = replicas.filter { image.brokers[$0]?.isActive ?? false }
-        return PartitionRecord(
+        var record = PartitionRecord(
             partitionID: number, topicID: topicID, replicas: replicas,
             inSyncReplicas: active.isEmpty ? Array(replicas.prefix(1)) : active,
             leader: active.first ?? PartitionImage.noLeader, leaderEpoch: LeaderEpoch(0),
             partitionEpoch: 0,
             directories: image.metadataVersion.hasDirectories
                 ? replicas.map { image.brokers[$0]?.defaultDirectory ?? .unassigned } : [])
+        if isByHand { record.unknownTaggedFields = [Placement(isByHand: true).field] }
+        return record
     }
 
     /// Refuses a replication factor above 1 if the cluster does not support replication.

@@ -55,6 +55,8 @@ public struct UnregisterBroker: ControllerCommand {
             if complete != [id] { transition.loss = .lastRecords(id) }
         }
         let record = UnregisterBrokerRecord(brokerID: brokerID, brokerEpoch: broker.epoch)
-        return context.decision(true, changes, last: .unregisterBroker(record))
+        // A new broker with this ID must not be drained.
+        let balancer = image.balancer.keeping { $0 != id }.records(since: image.balancer)
+        return context.decision(true, changes + balancer, last: .unregisterBroker(record))
     }
 }

@@ -153,6 +153,10 @@ public enum TopicSettings {
         "follower.replication.throttled.replicas", default: [],
         meaning: "the replicas to which `follower.replication.throttled.rate` applies, each as"
             + " `PARTITION:BROKER`; `*`: all")
+    public static let balancerExclude = TopicSetting<Bool>(
+        "dmq.balancer.exclude", default: false,
+        meaning: "whether the balancer leaves the topic's replicas and leaders where they are, except on"
+            + " brokers that are lost or drained")
 
     private static let day: Int64 = 86_400_000
 
@@ -166,7 +170,7 @@ public enum TopicSettings {
         row(timestampBeforeMaximumMilliseconds), row(timestampAfterMaximumMilliseconds),
         row(recordValidation), row(durability), row(flushMessages), row(flushMilliseconds),
         row(minimumInSyncReplicas), row(uncleanLeaderElection), row(leaderThrottledReplicas),
-        row(followerThrottledReplicas),
+        row(followerThrottledReplicas), row(balancerExclude),
     ]
 
     private static func row<Value>(
