@@ -25,6 +25,10 @@ public struct PartitionAssignment: Sendable, Equatable {
     public var isThrottledAsFollower = false
     /// Whether the balancer is adding this broker's replica, which then fetches as its throttle allows.
     public var isBalancerCopy = false
+    /// Demoted replicas, which may not join the in-sync replicas.
+    public var barredReplicas: [Int32] = []
+    /// This broker is the leader, but is cut off and must not act as one.
+    public var hasSteppedDown = false
     /// By which the broker counts the traffic of the topic.
     public var topicNumber = 0
 
