@@ -63,9 +63,6 @@ public struct ReplicaMeter: Sendable {
         return load
     }
 
-    /// Has the next measurement be returned, whatever it is.
-    public mutating func forgetReport() { reported = nil }
-
     private static func rate(_ byteCount: Int, _ period: Duration) -> Int64 {
         let rate = Int64(min(max(Double(byteCount) / (period / .seconds(1)), 0), 0x1p60))
         return rate < leastRate ? 0 : rate

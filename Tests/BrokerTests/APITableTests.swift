@@ -45,6 +45,7 @@ extension APITable {
         .expireDelegationToken: .everyone, .describeDelegationToken: .everyone,
         .electLeaders: .cluster(.alter), .alterPartitionReassignments: .cluster(.alter),
         .listPartitionReassignments: .cluster(.describe),
+        .balance: .cluster(.describe), .reportLoad: .cluster(.clusterAction),
         .describeClientQuotas: .cluster(.describeConfigurations),
         .alterClientQuotas: .cluster(.alterConfigurations),
         .describeTopicPartitions: .topic(.describe), .describeCluster: .everyone,

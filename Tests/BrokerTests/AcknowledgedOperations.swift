@@ -47,7 +47,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
-        .envelope,
+        .envelope, .reportLoad,
         // Refused while there is no authentication.
         .saslHandshake, .saslAuthenticate, .describeACLs, .createACLs, .deleteACLs, .createDelegationToken,
         .renewDelegationToken, .expireDelegationToken, .describeDelegationToken,
@@ -58,7 +58,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     /// several nodes. The quorum's own requests have a simulation in RaftControllerTests.
     static let metadataCommands: Set<APIKey> = [
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
-        .assignReplicasToDirs,
+        .assignReplicasToDirs, .balance,
         .brokerRegistration,
         .unregisterBroker, .allocateProducerIDs, .addRaftVoter, .removeRaftVoter, .updateRaftVoter, .vote,
         .beginQuorumEpoch, .endQuorumEpoch,

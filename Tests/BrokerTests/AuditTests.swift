@@ -23,7 +23,7 @@ import Testing
         .getTelemetrySubscriptions, .pushTelemetry,
         // Between nodes.
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
-        .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope,
+        .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
     ]
 
     /// Changes that one node without SASL cannot make, with the file of the handler that audits them.

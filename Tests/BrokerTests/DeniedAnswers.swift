@@ -59,6 +59,9 @@ let deniedAnswers: [APIKey: String?] = [
     .describeACLs: "errorCode=31", .createACLs: "results[errorCode=31]",
     .deleteACLs: "filterResults[errorCode=31]", .coordinate: "errorCode=31 isComplete=true",
 
+    // The balancer.
+    .balance: "errorCode=31", .reportLoad: "errorCode=31",
+
     // Between nodes.
     .alterPartition: "errorCode=31", .assignReplicasToDirs: "errorCode=31", .updateRaftVoter: "errorCode=31",
     .vote: "errorCode=31", .beginQuorumEpoch: "errorCode=31", .endQuorumEpoch: "errorCode=31",

@@ -18,6 +18,11 @@ extension SampleRequests {
         try visitAll(visitor) { _ in
             ListPartitionReassignmentsRequest(topics: [.init(name: "events", partitionIndexes: [0])])
         }
+        try visitAll(visitor) { _ in BalanceRequest(operation: BalanceOperation.resume.rawValue) }
+        try visitAll(visitor) { _ in
+            ReportLoadRequest(
+                brokerID: 7, directories: [.init()], topics: [.init(topicID: topicID, partitions: [.init()])])
+        }
         try visitAll(visitor) { _ in
             AlterPartitionRequest(brokerID: 7, topics: [.init(topicID: topicID, partitions: [.init()])])
         }

@@ -29,6 +29,8 @@ enum ControllerRoute {
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
 /// | `DelegationTokenUpkeep` | removes expired delegation tokens, while this node is the active controller |
+/// | `Balancer` | moves replicas and leaders to heal and balance, while this node is the active controller |
+/// | `LoadReporter` | reports the load of this broker's replicas to the balancer |
 /// | `DirectoryReporter` | reports in which log directories this node's replicas lie |
 final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
@@ -44,7 +46,11 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
-    /// Writes snapshots, so that the lane does not wait for the disk.
+    private(set) lazy var loads = LoadReporter(core, self)
+    /// Nil unless this node is the active controller.
+    private(set) var balancer: Balancer?
+    var balancerCounts = BalancerCounts()
+    /// Writes snapshots and makes plans, so that the lane waits for neither.
     private let workers: BlockingWork
     private var lastLeaderID: Int32?
 
@@ -107,6 +113,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         updateQuorumState()
         checkMinimumInSync()
         tokenUpkeep.begin()
+        if controller.isActive { beginBalancing() }
         if image.brokers.sorted.contains(where: { $0.id != core.nodeID }) { meetOthers() }
         if !quorumMember.isAlone { peerWatch.begin() }
     }
@@ -126,6 +133,12 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func beginToLead() {
         fencing.begin()
         upkeep.begin()
+        beginBalancing()
+    }
+
+    /// A single node balances too: its lanes and log directories.
+    private func beginBalancing() {
+        if balancer == nil { balancer = Balancer(core, self, workers: workers) }
     }
 
     private func endLeading() {
@@ -133,10 +146,14 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         demoter.end()
         upkeep.end()
         tokenUpkeep.end()
+        let ended = balancer
+        balancer = nil
+        ended?.end()
     }
 
     func stop() {
         membership.end()
+        loads.end()
         peerWatch.end()
         endLeading()
         feed.stop()
@@ -175,6 +192,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         if let last = lastLeaderID, last != leaderID { abandon(last) }
         lastLeaderID = leaderID
         membership.controllerFound()
+        loads.controllerFound()
     }
 
     /// Requests to the previous leader are sent again to the new one, without waiting for a process that may
@@ -182,7 +200,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func abandon(_ leader: Int32) {
         core.lane.schedule(afterMilliseconds: Self.abandonMilliseconds) { [weak self] in
             guard let self, controller.leaderID != leader else { return }
-            core.peers.abandon(leader, [.commands, .membership], "node \(leader) leads no more")
+            core.peers.abandon(
+                leader, [.commands, .membership, .loadReports], "node \(leader) leads no more")
         }
     }
 
@@ -264,6 +283,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         feed.publish(update)
         // A broker that has yet to start was registered on its behalf.
         if quorumMember.isAlone, controller.image.brokers.count > 1 { meetOthers() }
+        balancer?.metadataChanged(update.delta)
         metadataMoved()
     }
 

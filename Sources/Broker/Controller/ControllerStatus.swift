@@ -1,5 +1,6 @@
 internal import ClusterMetadata
 internal import ClusterRules
+internal import KafkaProtocol
 internal import RaftController
 
 /// The status of a broker, as the controller knows it.
@@ -43,6 +44,9 @@ public struct ControllerStatus: Sendable {
     public let partitionCount: Int
     /// The levels of the features that are on, without `kraft.version`.
     public let features: [String: Int16]
+    /// Without its moves; nil unless `isActive`.
+    let balancer: BalanceResponse?
+    let balancerCounts: BalancerCounts
 }
 
 extension ControllerHost {
@@ -64,7 +68,8 @@ extension ControllerHost {
             demotedBrokerCount: demoted.count, ownFaultCount: Int(faultCount ?? 0),
             isCutOff: core.peerView.isCutOff, silentPeerCount: core.peerView.silentPeers.count,
             topicCount: image.topics.count,
-            partitionCount: image.topics.partitionCount, features: image.features)
+            partitionCount: image.topics.partitionCount, features: image.features,
+            balancer: balancer?.status(moveLimit: 0), balancerCounts: balancerCounts)
     }
 
     private func status(of broker: BrokerImage) -> BrokerStatus {

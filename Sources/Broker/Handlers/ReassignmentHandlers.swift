@@ -27,7 +27,8 @@ enum ReassignmentHandlers {
             }
         }
         let command = AlterPartitionReassignments(
-            targets, allowsFactorChange: request.allowReplicationFactorChange)
+            targets, allowsFactorChange: request.allowReplicationFactorChange,
+            isByHand: !ComputedPlacementField.isPresent(in: request.unknownTaggedFields))
         context.submit(command, ControllerCommandOptions(timeoutMilliseconds: request.timeoutMilliseconds)) {
             answer in
             switch answer.result {

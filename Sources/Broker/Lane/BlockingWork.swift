@@ -19,5 +19,7 @@ enum BlockingResource: Hashable, Sendable {
     /// backfills.
     case lookUps(in: String)
     case metadataSnapshots
+    /// The processor, for the balancer's plans.
+    case planning
     case certificates
 }

@@ -341,6 +341,7 @@ final class BrokerLane: @unchecked Sendable {
             inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: settings.log)
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
+        assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = topicNumber
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
         if image.leader == core.nodeID, core.peerView.honorsDemotions {

@@ -1,3 +1,4 @@
+internal import Balancing
 internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
@@ -14,6 +15,8 @@ final class LaneMetrics {
     private(set) var counts = Counts()
     /// When the last request had its response.
     private(set) var lastEnd: UInt64 = 0
+    /// For the throttle of the balancer's copies. Finer than `Counts.requests`.
+    var produceLatencies = ProduceLatencies()
 
     /// What is counted.
     struct Counts: Sendable {
@@ -140,6 +143,11 @@ final class LaneMetrics {
     func noteResponse(_ api: UInt8, arrival: UInt64, turn: UInt64) {
         lastEnd = clock.end(arrival: arrival, turn: turn)
         counts.requests.record(Int(lastEnd - min(arrival, lastEnd)), row: Int(api))
+    }
+
+    /// The last response was that of a produce request.
+    func noteProduced(arrival: UInt64) {
+        produceLatencies.record(nanoseconds: lastEnd - min(arrival, lastEnd))
     }
 
     /// A request has waited for something from `start` to `end`, which may be times of different lanes.

@@ -65,6 +65,7 @@ public struct NodeMetrics: Sendable {
         writeReplication(&writer)
         writeGroups(&writer)
         writeController(&writer)
+        writeBalancer(&writer)
         writeExports(&writer)
     }
 

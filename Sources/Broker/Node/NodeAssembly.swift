@@ -29,6 +29,7 @@ final class NodeAssembly: @unchecked Sendable {
             GroupService.self,
             TransactionService.self,
             LeaseService.self,
+            LoadSampler.self,
             TelemetryService.self,
             ConsumerLagReader.self,
             AuditTopic.self,

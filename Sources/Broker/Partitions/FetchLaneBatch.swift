@@ -189,7 +189,12 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         if let diverging = replica.divergence(from: offset, lastFetchedEpoch: epoch) {
             return item.setAnswer(FetchAnswer(diverging, replica.log))
         }
+        // A fetch that waits for more reads the same records again.
+        let counted = item.answer.byteCount
         try readRecords(item, from: replica, room)
+        if item.answer.byteCount != counted {
+            replica.noteConsumed(byteCount: item.answer.byteCount - counted)
+        }
         if item.sessionPart != nil && isAtCommittedEnd(item) { markComplete(item, at: replica) }
     }
 

@@ -146,6 +146,7 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         } else {
             acknowledge(context)
         }
+        core.metrics.noteProduced(arrival: context.arrival)
         if produce.options.acks != .none && !hasTimedOut {
             produce.waits.note(in: core.metrics, arrival: context.arrival)
         }

@@ -25,6 +25,8 @@ final class PeerLinks {
         case membership
         /// Commands for the controller, which take as long as its quorum does.
         case commands
+        /// Reports for the balancer, which may be large.
+        case loadReports
         /// Requests to leaders of partitions and to coordinators.
         case partitions
         /// Records that are forwarded to the new leaders of their partitions.
@@ -45,7 +47,7 @@ final class PeerLinks {
         /// Whether these requests go to the listener of controllers.
         var isForController: Bool {
             switch self {
-            case .metadataLog, .elections, .voters, .membership, .commands: true
+            case .metadataLog, .elections, .voters, .membership, .commands, .loadReports: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .waiting:
                 false

@@ -254,6 +254,12 @@ struct LiveRequest {
                     brokerID: 2, brokerEpoch: node.peerEpoch, currentMetadataOffset: Offset(1_000))
             },
             LiveRequest { node, _ in AllocateProducerIDsRequest(brokerID: 2, brokerEpoch: node.peerEpoch) },
+            LiveRequest { node, _ in
+                let epoch = node.test.node.status()?.controller?.brokers[1]?.epoch ?? 0
+                return ReportLoadRequest(
+                    brokerID: 1, brokerEpoch: epoch, isComplete: true, laneCount: 2, directories: [.init()],
+                    topics: [.init(topicID: node.eventsID, partitions: [.init()])])
+            },
             LiveRequest(isAccepted: false) { node, version in
                 let epoch = node.test.node.status()?.controller?.brokers[1]?.epoch ?? 0
                 var partition = AlterPartitionRequest.PartitionData(leaderEpoch: LeaderEpoch(0))

@@ -16,6 +16,10 @@ final class ClusterSimulation {
     let bug: PlantedBug?
     /// Changes a node after each of its turns, to plant a bug that is not in messages.
     var plantInNode: (SimulatedNode) -> Void = { _ in }
+    /// Settings of a node, by its ID. The balancer is off unless a test checks it: see `BalancedCluster`.
+    var ownSettings: (Int32) -> [String: String] = { _ in ["dmq.balancer.enable": "false"] }
+    /// Whether no more replicas are about to move.
+    var isAtRest: () -> Bool = { true }
     /// What each node hosts.
     var services = NodeAssembly.services
     var random: SeededGenerator
@@ -52,13 +56,15 @@ final class ClusterSimulation {
     private static let settleMilliseconds: UInt64 = 30_000
 
     /// - Parameter faults: what goes wrong; nil: the seed decides.
-    init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil) throws {
+    init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil, serverCount: Int32? = nil)
+        throws
+    {
         self.seed = seed
         self.bug = bug
         random = SeededGenerator(seed: seed)
         trace = SimulationTrace(clock)
         let laneCount = random.chance(1, in: 4) ? 2 : 1
-        for id in 1...(random.chance(1, in: 3) ? 4 : 3) as ClosedRange<Int32> {
+        for id in 1...(serverCount ?? (random.chance(1, in: 3) ? 4 : 3)) as ClosedRange<Int32> {
             servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
         }
         network = try SimulatedNetwork(self)
@@ -74,8 +80,8 @@ final class ClusterSimulation {
     func settings(of id: Int32) -> [(key: String, value: String)] {
         let voters = servers.prefix(3).map { "\($0.id)@\($0.address)" }.joined(separator: ",")
         // Only sealed segments are compacted.
-        var compaction = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
-        if planner.faults.contains(.deleteKeys) { compaction["log.cleaner.delete.retention.ms"] = "20" }
+        var changes = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
+        if planner.faults.contains(.deleteKeys) { changes["log.cleaner.delete.retention.ms"] = "20" }
         let settings = [
             "node.id": "\(id)", "listeners": "PLAINTEXT://\(servers[Int(id) - 1].address)",
             "process.roles": id > 3 ? "broker" : "broker,controller", "controller.quorum.voters": voters,
@@ -98,7 +104,8 @@ final class ClusterSimulation {
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
-        return settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }.sorted {
+        changes.merge(ownSettings(id)) { $1 }
+        return settings.merging(changes) { $1 }.merging(planner.levels.settings) { $1 }.sorted {
             $0.key < $1.key
         }
         .map { (key: $0.key, value: $0.value) }
@@ -177,12 +184,12 @@ final class ClusterSimulation {
         // Markers of the last transactions are written after their producers were answered.
         run(milliseconds: 1000)
         // Until then a broker may take itself for a leader, and tell consumers an old end of its log.
-        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty }
+        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
         finish(clients.filter { $0 is GroupMember })
         for client in clients { client.end() }
         // The sessions of the group's members expire, which changes its log.
         run(milliseconds: 2000)
-        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty }
+        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
         // The last high watermarks reach the followers.
         run(milliseconds: 500)
         if failure != nil { return }

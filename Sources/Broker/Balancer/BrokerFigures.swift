@@ -1,0 +1,102 @@
+internal import Balancing
+internal import Base
+internal import ClusterMetadata
+internal import ClusterRules
+internal import KafkaProtocol
+internal import RecordFormat
+
+/// What each broker holds now, and what it will hold when the plan and the moves in flight are complete.
+struct BrokerFigures {
+    private let survey: ClusterSurvey
+    private var brokers: [Int32: BalanceResponse.Broker] = [:]
+    private(set) var placedByHandCount = 0
+    private(set) var hasMovesInFlight: Bool
+
+    init(_ survey: ClusterSurvey, _ states: [BrokerState], filling: Set<Int32>, _ settings: BalancerSettings)
+    {
+        self.survey = survey
+        hasMovesInFlight = !survey.reports.insideMoves.isEmpty
+        for broker in states {
+            let (state, detail) = describe(broker, isFilling: filling.contains(broker.id), settings)
+            brokers[broker.id] = BalanceResponse.Broker(
+                brokerID: broker.id, rack: broker.rack, state: state.rawValue, detail: detail,
+                isDraining: broker.drain != nil)
+        }
+    }
+
+    var rows: [BalanceResponse.Broker] { brokers.values.sorted { $0.brokerID < $1.brokerID } }
+
+    mutating func count(_ topic: TopicImage) {
+        let entries = survey.reports.table.entries(of: topic.id)
+        for (number, partition) in topic.partitions.enumerated() {
+            let entry = number < entries.count ? entries[number] : LoadTable.Entry()
+            let byteCount = entry.byteCount(leader: partition.leader) ?? 0
+            if partition.placement.isByHand { placedByHandCount += 1 }
+            if partition.placement.isBalancing { hasMovesInFlight = true }
+            for id in partition.replicas {
+                var row = self[id]
+                row.replicaCount += 1
+                let assumed = partition.addingReplicas.contains(id) ? 0 : byteCount
+                row.bytes = row.bytes.addingSaturated(entry[id]?.byteCount ?? assumed)
+                if id == partition.leader {
+                    row.leaderCount += 1
+                    row.bytesInPerSecond = row.bytesInPerSecond.addingSaturated(entry.bytesIn.current)
+                    row.bytesOutPerSecond = row.bytesOutPerSecond.addingSaturated(entry.bytesOut.current)
+                }
+                brokers[id] = row
+            }
+            plan(1, Self.staying(partition), byteCount: byteCount)
+        }
+    }
+
+    mutating func count(_ entry: MoveScheduler.Entry) {
+        let name = entry.move.partition
+        guard let partition = survey.image.topics[name.topic]?.partitions[Int(name.partition)] else { return }
+        plan(-1, Self.staying(partition), byteCount: entry.byteCount ?? 0)
+        plan(1, entry.move.replicas, byteCount: entry.byteCount ?? 0)
+    }
+
+    private subscript(id: Int32) -> BalanceResponse.Broker {
+        brokers[id] ?? .init(brokerID: id, state: BalancedBrokerState.lost.rawValue, detail: "not registered")
+    }
+
+    private static func staying(_ partition: PartitionImage) -> [Int32] {
+        let removing = partition.removingReplicas
+        return removing.isEmpty ? partition.replicas : partition.replicas.filter { !removing.contains($0) }
+    }
+
+    private mutating func plan(_ sign: Int32, _ replicas: [Int32], byteCount: Int64) {
+        for id in replicas {
+            var row = self[id]
+            row.plannedReplicaCount += sign
+            if id == replicas.first { row.plannedLeaderCount += sign }
+            row.plannedBytes = row.plannedBytes.addingSaturated(Int64(sign) * byteCount)
+            brokers[id] = row
+        }
+    }
+
+    private func describe(
+        _ broker: BrokerState, isFilling: Bool, _ settings: BalancerSettings
+    ) -> (BalancedBrokerState, String?) {
+        if case .absent(let milliseconds) = broker.presence {
+            let isLost = settings.lostMilliseconds.map { milliseconds >= $0 } ?? false
+            return (isLost ? .lost : .absent, "absent for \(BlockerText.text(milliseconds: milliseconds))")
+        }
+        if let demotions = survey.demotions[broker.id], !demotions.isEmpty {
+            return (.demoted, demotions.map { text($0, of: broker.id) }.joined(separator: "; "))
+        }
+        switch broker.drain {
+        case .to(let id): return (.draining, "its replicas go to broker \(id)")
+        case .toAnyBroker: return (.draining, nil)
+        case nil: break
+        }
+        if survey.avoided.contains(broker.id) { return (.cordoned, "a copy to it has stalled recently") }
+        return (broker.isCordoned ? .cordoned : isFilling ? .filling : .active, nil)
+    }
+
+    private func text(_ demotion: Demotion, of broker: Int32) -> String {
+        guard case .disk(let id, let trouble) = demotion else { return "other nodes could not reach it" }
+        let path = survey.reports.brokers[broker]?.directories.first { $0.directoryID == id }?.path
+        return "log directory \(path ?? "\(id)") is or was \(trouble)"
+    }
+}
