@@ -39,6 +39,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// The end is not final.
     private(set) var hasSteppedDown = false
     private lazy var observer = ObserverRelay(to: self)
+    public var meter = ReplicaMeter()
 
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
@@ -186,6 +187,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } catch {
             throw .log(partition, error)
         }
+        meter.bytesIn &+= batches.byteCount
         let endOffset = result.lastOffset + 1
         switch acks {
         case .none:
@@ -199,6 +201,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         return Appended(result: result, isAcknowledged: false)
     }
+
+    public func noteConsumed(byteCount: Int) { meter.bytesOut &+= byteCount }
 
     /// Whether producers wait for the acknowledgement of an append.
     public var hasWaitingAppends: Bool { produceWaiters.written.count + produceWaiters.committed.count > 0 }

@@ -23,6 +23,8 @@ public struct PartitionAssignment: Sendable, Equatable {
     public var isThrottledAsLeader = false
     /// Whether this broker, while it is not in sync, fetches as `follower.replication.throttled.rate` allows.
     public var isThrottledAsFollower = false
+    /// Whether the balancer is adding this broker's replica, which then fetches as its throttle allows.
+    public var isBalancerCopy = false
     /// Demoted replicas, which may not join the in-sync replicas.
     public var barredReplicas: [Int32] = []
     /// This broker is the leader, but is cut off and must not act as one.

@@ -23,5 +23,7 @@ enum BlockingResource: Hashable, Sendable {
     /// A log directory, for its `DiskProbe`.
     case probes(of: String)
     case metadataSnapshots
+    /// The processor, for the balancer's plans.
+    case planning
     case certificates
 }

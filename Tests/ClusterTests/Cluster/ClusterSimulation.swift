@@ -18,6 +18,10 @@ final class ClusterSimulation {
     var plantInNode: (SimulatedNode) -> Void = { _ in }
     /// Changes a log that is about to move to another lane, to plant a bug.
     var plantInLaneMove: (PartitionLog) -> Void = { _ in }
+    /// Settings of a node, by its ID. The balancer is off unless a test checks it: see `BalancedCluster`.
+    var ownSettings: (Int32) -> [String: String] = { _ in ["dmq.balancer.enable": "false"] }
+    /// Whether no more replicas are about to move.
+    var isAtRest: () -> Bool = { true }
     /// What each node hosts.
     var services = NodeAssembly.services
     /// Replaces settings of all nodes; nil stands for the default.
@@ -62,7 +66,9 @@ final class ClusterSimulation {
     private static let settleMilliseconds: UInt64 = 30_000
 
     /// - Parameter faults: what goes wrong; nil: the seed decides.
-    init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil) throws {
+    init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil, serverCount: Int32? = nil)
+        throws
+    {
         self.seed = seed
         self.bug = bug
         random = SeededGenerator(seed: seed)
@@ -71,7 +77,7 @@ final class ClusterSimulation {
         // With three, a partition can move between two lanes that both get their metadata from the first.
         let hasThree = seed % 2 == 0 && faults?.contains(.moveLane) != false
         let laneCount = hasSeveral ? hasThree ? 3 : 2 : 1
-        for id in 1...(random.chance(1, in: 3) ? 4 : 3) as ClosedRange<Int32> {
+        for id in 1...(serverCount ?? (random.chance(1, in: 3) ? 4 : 3)) as ClosedRange<Int32> {
             servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
         }
         network = try SimulatedNetwork(self)
@@ -87,8 +93,8 @@ final class ClusterSimulation {
     func settings(of id: Int32) -> [(key: String, value: String)] {
         let voters = servers.prefix(3).map { "\($0.id)@\($0.address)" }.joined(separator: ",")
         // Only sealed segments are compacted.
-        var compaction = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
-        if planner.faults.contains(.deleteKeys) { compaction["log.cleaner.delete.retention.ms"] = "20" }
+        var changes = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
+        if planner.faults.contains(.deleteKeys) { changes["log.cleaner.delete.retention.ms"] = "20" }
         let settings = [
             "node.id": "\(id)", "listeners": "PLAINTEXT://\(servers[Int(id) - 1].address)",
             "process.roles": id > 3 ? "broker" : "broker,controller", "controller.quorum.voters": voters,
@@ -113,6 +119,7 @@ final class ClusterSimulation {
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
         var all = settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }
+        all.merge(ownSettings(id)) { $1 }
         for (name, value) in settingChanges { all[name] = value }
         return all.sorted { $0.key < $1.key }.map { (key: $0.key, value: $0.value) }
     }
@@ -195,12 +202,12 @@ final class ClusterSimulation {
         // Markers of the last transactions are written after their producers were answered.
         run(milliseconds: 1000)
         // Until then a broker may take itself for a leader, and tell consumers an old end of its log.
-        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty }
+        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
         finish(clients.filter { $0 is GroupMember })
         for client in clients { client.end() }
         // The sessions of the group's members expire, which changes its log.
         run(milliseconds: 2000)
-        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty }
+        expect({ "all replicas are in sync: \(unsettled())" }) { unsettled().isEmpty && isAtRest() }
         // The last high watermarks reach the followers.
         run(milliseconds: 500)
         if failure != nil { return }
