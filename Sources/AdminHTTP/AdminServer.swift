@@ -25,6 +25,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     let timeSource: any TimeSource
     let counters = RequestCounters()
     let scheduler: CallScheduler
+    let readiness: ReadinessProbe
     private let logger: Logger
     private let monitor = Monitor()
     private var servedNode: BrokerNode?
@@ -50,6 +51,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
         self.timeSource = timeSource
         self.logger = logger.named("http")
         scheduler = CallScheduler(timeSource: timeSource)
+        readiness = ReadinessProbe(timeSource: timeSource, logger: logger.named("http"))
         places = Places(limit: settings.connectionCount)
     }
 

@@ -104,6 +104,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Succeeds once the node has found the quorum and its replicas are in sync, so a rolling restart
+          # takes the next pod only then. It keeps succeeding when other pods fail. The log says what it waits for.
           readinessProbe:
             httpGet: {path: /health/ready, port: kafka}
             periodSeconds: 5

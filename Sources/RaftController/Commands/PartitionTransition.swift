@@ -1,4 +1,4 @@
-internal import ClusterMetadata
+public import ClusterMetadata
 internal import KafkaProtocol
 internal import RecordFormat
 
@@ -301,7 +301,7 @@ extension MetadataImage {
 
 extension BrokerImage {
     /// Whether the log directory of this broker's replica of `partition` is online. True if unknown.
-    func hasDirectory(of partition: PartitionImage) -> Bool {
+    public func hasDirectory(of partition: PartitionImage) -> Bool {
         let directory = partition.directory(of: id) ?? .unassigned
         // Brokers of old versions register no directories.
         return directory.isUnspecified || directories.isEmpty || directories.contains(directory)

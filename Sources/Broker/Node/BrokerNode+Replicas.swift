@@ -1,0 +1,73 @@
+internal import ClusterMetadata
+public import ClusterRules
+internal import RaftController
+internal import RecordFormat
+
+extension BrokerNode {
+    /// What decides whether this node has rejoined its cluster. Not from a lane.
+    /// - Returns: nil if the node is stopping.
+    public func readinessFacts() -> Readiness.Facts? {
+        guard let view = metadataView() else { return nil }
+        let (id, image) = (configuration.nodeID, view.image)
+        let broker = image.brokers[id]
+        var facts = Readiness.Facts(
+            hasQuorum: view.hasQuorum, isFenced: view.needsUnfencing && broker?.isActive != true)
+        for topic in image.topics.sortedByName {
+            for (number, partition) in topic.partitions.enumerated() where partition.replicas.contains(id) {
+                facts.add(
+                    TopicPartition(topic: topic.name, partition: Int32(number)),
+                    hasLeader: partition.leader >= 0, isInSync: partition.inSyncReplicas.contains(id),
+                    isAdding: partition.addingReplicas.contains(id),
+                    hasDirectory: broker?.hasDirectory(of: partition) ?? true)
+            }
+        }
+        return facts
+    }
+
+    /// The partitions without a leader, and the replicas on brokers that are not registered. Not from a lane.
+    /// - Returns: nil if the node is stopping.
+    public func replicaSurvey() -> ReplicaSurvey? {
+        guard let image = metadataView()?.image else { return nil }
+        let brokers = image.brokers.sorted
+        var survey = ReplicaSurvey(
+            registered: Set(brokers.map(\.id)), online: Set(brokers.filter { !$0.isFenced }.map(\.id)))
+        for topic in image.topics.sortedByName {
+            for (number, partition) in topic.partitions.enumerated() {
+                survey.count(partition.replicas)
+                if partition.leader >= 0 { continue }
+                survey.addLeaderless(
+                    TopicPartition(topic: topic.name, partition: Int32(number)), replicas: partition.replicas,
+                    complete: partition.inSyncReplicas + partition.eligibleLeaders,
+                    lastLeaders: partition.lastKnownLeaders,
+                    failed: partition.replicas.filter {
+                        image.brokers[$0]?.hasDirectory(of: partition) == false
+                            && partition.directory(of: $0) != .lost
+                    })
+            }
+        }
+        return survey
+    }
+
+    private struct MetadataView: Sendable {
+        let image: MetadataImage
+        let hasQuorum: Bool
+        /// False for the only node of a cluster, and for a controller without a broker.
+        let needsUnfencing: Bool
+    }
+
+    /// The image is a value, so the caller's thread walks the partitions and the lane does not.
+    private func metadataView() -> MetadataView? {
+        BlockingCall.wait { done in
+            controller.perform { host in
+                done(
+                    host.map { host in
+                        MetadataView(
+                            image: host.image,
+                            hasQuorum: host.controller.isOnlyVoter
+                                || host.controller.leaderID != nil && host.feed.quorum.hasCaughtUp,
+                            needsUnfencing: host.membership.state != .single)
+                    })
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+/// Something that is wrong with a cluster, in the words that the command line, REST and the console show.
+public struct Finding: Sendable, Equatable {
+    /// How much it matters.
+    public enum Severity: Sendable {
+        /// Something does not work now.
+        case broken
+        /// Something may stop working after one more failure.
+        case atRisk
+        /// The cluster works as it was set up, but could be safer.
+        case advice
+    }
+
+    /// What it is about.
+    public enum Subject: Sendable { case quorum, broker, partitions }
+
+    public let severity: Severity
+    public let subject: Subject
+    /// Half a sentence, like the remedy.
+    public let text: String
+    public let remedy: String
+
+    init(_ severity: Severity, _ subject: Subject, _ text: String, remedy: String) {
+        self.severity = severity
+        self.subject = subject
+        self.text = text
+        self.remedy = remedy
+    }
+
+    /// Two voters are less available than one: the quorum stops if either of them does.
+    public static func ofVoters(count: Int) -> Finding? {
+        guard count == 2 else { return nil }
+        return Finding(
+            .advice, .quorum, "two voters tolerate no failure: each needs the other for a majority",
+            remedy: "dmq cluster add-controller ID")
+    }
+}
+
+/// Node IDs for a message: `broker 1`, `brokers 1, 2`.
+public func brokerList(_ ids: [Int32]) -> String {
+    (ids.count == 1 ? "broker " : "brokers ") + ids.map { "\($0)" }.joined(separator: ", ")
+}
+
+/// The first few of many names for a message: `a, b, c, and 7 more`.
+public func shortList(_ names: [some CustomStringConvertible], limit: Int) -> String {
+    let more = names.count - limit
+    return names.prefix(limit).map(\.description).joined(separator: ", ")
+        + (more > 0 ? ", and \(more) more" : "")
+}
