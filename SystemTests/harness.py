@@ -88,14 +88,19 @@ class System:
 
     def broker(self, settings: Mapping[str, str] | None = None, data: Path | None = None) -> Broker:
         """Starts a broker. Without `listeners` in the settings it has a PLAINTEXT listener on a free port."""
-        settings = settings or {}
+        log = self.new_path("broker.log")
+        return Broker(self.start_broker(settings or {}, data, log), log)
+
+    def start_broker(
+        self, settings: Mapping[str, object], data: Path | None = None, log: Path | None = None
+    ) -> subprocess.Popen[bytes]:
+        """Starts a broker without waiting for it, as a node of a cluster needs: it waits for the others."""
         command: list[object] = [self.dmq, "server", "--data-dir", data or self.new_path("data")]
         if "listeners" not in settings:
             command += ["--listen", "127.0.0.1:0"]
         for key, value in settings.items():
             command += ["--set", f"{key}={value}"]
-        log = self.new_path("broker.log")
-        return Broker(self._start(command, log), log)
+        return self._start(command, log or self.new_path("broker.log"))
 
     def run(self, *command: object, seconds: float = PROGRAM_SECONDS) -> Finished:
         """Runs a program, and prints its output, which pytest shows if the test fails."""

@@ -44,10 +44,26 @@ struct ClusterProblems {
         }
     }
 
+    /// Adds a finding that is more than advice.
+    mutating func add(_ finding: Finding) {
+        let subject: Subject =
+            switch finding.subject {
+            case .quorum: .quorum
+            case .broker: .broker
+            case .partitions: .partitions
+            }
+        add(finding.severity == .broken, subject, Self.sentence(finding.text), Self.sentence(finding.remedy))
+    }
+
+    /// A name of a command keeps its spelling.
+    static func sentence(_ text: String) -> String {
+        (text.hasPrefix("dmq") ? text : text.prefix(1).uppercased() + text.dropFirst()) + "."
+    }
+
     mutating func noteOffline(broker: Int32) {
         add(
             false, .broker, "Broker \(broker) is offline.",
-            "Start it, or look at its log. If it is gone for good, move its replicas to other brokers.")
+            "Start it, or look at its log. If it is gone for good, run dmq broker replace.")
     }
 
     /// Adds a broker that is online according to the metadata, but has not described its directories.

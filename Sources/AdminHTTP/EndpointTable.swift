@@ -8,6 +8,7 @@ enum EndpointTable {
         + SessionEndpoints.all + LeaseEndpoints.all + KeyEndpoints.all + DocumentEndpoints.all
         + OverviewEndpoints.all + UsageEndpoints.all + SearchEndpoints.all + LagEndpoints.all
         + GroupOffsetEndpoints.all + SettingEndpoints.all + PlacementEndpoints.all + RejectionEndpoints.all
+        + BalanceEndpoints.all
 
     /// The endpoint of a request, and the values of the parameters in its path.
     static func find(

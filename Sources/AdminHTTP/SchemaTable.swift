@@ -19,5 +19,5 @@ enum SchemaTable {
         + CoordinationJSON.schemas + SessionEndpoints.schemas + LeaseEndpoints.schemas + KeyEndpoints.schemas
         + OverviewEndpoints.schemas + UsageEndpoints.schemas + SearchEndpoints.schemas + LagEndpoints.schemas
         + GroupOffsetEndpoints.schemas + SettingEndpoints.schemas + PlacementEndpoints.schemas
-        + RejectionEndpoints.schemas
+        + RejectionEndpoints.schemas + BalanceEndpoints.schemas
 }

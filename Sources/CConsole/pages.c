@@ -51,6 +51,9 @@ static const unsigned char groups_js[] = {
 static const unsigned char brokers_js[] = {
 #embed "Pages/brokers.js"
 };
+static const unsigned char balance_js[] = {
+#embed "Pages/balance.js"
+};
 static const unsigned char settings_js[] = {
 #embed "Pages/settings.js"
 };
@@ -74,6 +77,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("records.js", records_js),
     PAGE("groups.js", groups_js),
     PAGE("brokers.js", brokers_js),
+    PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
     {NULL, NULL, 0},
 };

@@ -4,7 +4,7 @@ public import RecordFormat
 public struct DrainPlan: Sendable {
     /// A partition before the drain.
     public struct Partition: Sendable {
-        let place: TopicPartition
+        public let place: TopicPartition
         /// All replicas, also those that an earlier move removes when it is complete.
         let replicas: [Int32]
         let removing: [Int32]
@@ -19,7 +19,7 @@ public struct DrainPlan: Sendable {
         }
 
         /// The replicas after the moves that are in progress.
-        var target: [Int32] { replicas.filter { !removing.contains($0) } }
+        public var target: [Int32] { replicas.filter { !removing.contains($0) } }
     }
 
     /// The new replicas of each partition.
@@ -33,14 +33,20 @@ public struct DrainPlan: Sendable {
 
     /// - Parameters:
     ///   - broker: the broker that loses its replicas.
+    ///   - replacement: gets each replica that it does not have yet.
     ///   - racks: the racks of brokers that accept replicas; empty for a broker without one.
-    public init(emptying broker: Int32, _ partitions: [Partition], racks: [Int32: String]) {
+    public init(
+        emptying broker: Int32, onto replacement: Int32? = nil, _ partitions: [Partition],
+        racks: [Int32: String]
+    ) {
         var choice = ReplicaChoice(racks, besides: broker, replicas: partitions.flatMap(\.target))
         for partition in partitions where partition.replicas.contains(broker) {
             if !partition.target.contains(broker) {
                 leaving.append(partition.place)
             } else if !partition.hasLeader {
                 leaderless.append(partition.place)
+            } else if let replacement, !partition.target.contains(replacement) {
+                targets[partition.place] = partition.target.map { $0 == broker ? replacement : $0 }
             } else if let new = choice.next(besides: partition.target, leaving: broker) {
                 targets[partition.place] = partition.target.map { $0 == broker ? new : $0 }
             } else {

@@ -15,8 +15,9 @@ public struct Finding: Sendable, Equatable {
 
     public let severity: Severity
     public let subject: Subject
-    /// Half a sentence, like the remedy.
+    /// Half a sentence.
     public let text: String
+    /// Half a sentence; for advice only a command.
     public let remedy: String
 
     init(_ severity: Severity, _ subject: Subject, _ text: String, remedy: String) {

@@ -1,3 +1,4 @@
+internal import Base
 public import RecordFormat
 
 /// Finds why partitions have no leader, and replicas on brokers that are not registered.

@@ -1,11 +1,13 @@
 internal import Base
 public import ClusterRules
 public import DMQClient
-internal import RecordFormat
-internal import SystemIO
+public import RecordFormat
 
-/// Cordons a broker and moves its replicas to other brokers. The controller carries out the moves, so they
-/// continue if the caller ends.
+/// Moves the replicas of a broker to other brokers, and keeps new ones away from it. The broker may be dead.
+/// The controller carries out the moves, so they continue if the caller ends.
+///
+/// The controller's balancer chooses, paces and throttles the moves. Without one, as in Kafka, the moves of
+/// `plan` all begin at once. So they do for a broker that is not registered, which the balancer cannot drain.
 public struct BrokerDrain: Sendable {
     /// The result of `begin`.
     public struct Start: Sendable {
@@ -15,29 +17,88 @@ public struct BrokerDrain: Sendable {
         public let isUndone: Bool
     }
 
+    /// How far a drain is.
+    public struct Progress: Sendable {
+        /// The partitions that have yet to leave the broker, without those that cannot.
+        public let leavingCount: Int
+        /// Nil without a balancer.
+        public let status: BalanceStatus?
+    }
+
+    /// Tells which partitions can move, and which cannot.
     public let plan: DrainPlan
+    /// The new replicas of each partition. The balancer plans again as it goes, and may choose others.
+    public let targets: [TopicPartition: [Int32]]
+    /// What the balancer would do; nil without one.
+    public let preview: BalanceStatus?
+    /// Whether the broker runs.
+    public let isOnline: Bool
     private let broker: Int32
+    private let replacement: Int32?
     private let admin: Admin
     private let wasCordoned: Bool
 
-    private static let pauseSeconds = 1
+    /// More than the partitions of one broker.
+    private static let moveLimit = 100_000
 
     /// Plans the moves, and changes nothing.
-    public init(emptying broker: Int32, _ admin: Admin) async throws {
+    /// - Parameter replacement: gets each replica that it does not have yet.
+    public init(emptying broker: Int32, onto replacement: Int32? = nil, _ admin: Admin) async throws {
         let brokers = try await admin.describeCluster(includesFenced: true).brokers
-        guard brokers.contains(where: { $0.id == broker }) else {
-            throw CommandFailure("there is no broker \(broker); dmq broker list shows the brokers")
-        }
         let cordoned = await Cordon.brokers(among: brokers, admin)
         // Before the topics: a move that ends in between then changes nothing.
         let moves = try await admin.listReassignments()
         let topics = try await admin.describeTopics().values.map { try $0.get() }
+        let registration = brokers.first { $0.id == broker }
+        guard registration != nil || topics.replicaCount(on: broker) > 0 else {
+            throw CommandFailure("there is no broker \(broker); dmq broker list shows the brokers")
+        }
+        let racks = Cordon.openRacks(brokers, cordoned: cordoned.union([broker]))
+        if let replacement, racks[replacement] == nil {
+            throw CommandFailure(
+                cordoned.contains(replacement)
+                    ? "broker \(replacement) is cordoned; run dmq broker uncordon \(replacement) first"
+                    : "broker \(replacement) is not online; start it, and see dmq broker list")
+        }
         self.broker = broker
+        self.replacement = replacement
         self.admin = admin
+        isOnline = registration?.isFenced == false
         wasCordoned = cordoned.contains(broker)
-        plan = DrainPlan(
-            emptying: broker, Self.partitions(of: topics, moves),
-            racks: Cordon.openRacks(brokers, cordoned: cordoned.union([broker])))
+        let partitions = Self.partitions(of: topics, moves)
+        let plan = DrainPlan(emptying: broker, onto: replacement, partitions, racks: racks)
+        let order = BalanceOrder.drain(broker: broker, replacement: replacement)
+        let preview = registration == nil ? nil : try await Self.preview(order, admin)
+        self.plan = plan
+        self.preview = preview
+        targets = preview.map { Self.targets(of: $0, emptying: broker, partitions) } ?? plan.targets
+    }
+
+    /// Nil without a balancer, and for a user who may look at partitions but not move them.
+    private static func preview(
+        _ order: BalanceOrder, _ admin: Admin
+    ) async throws(ClientError) -> BalanceStatus? {
+        do throws(ClientError) {
+            return try await admin.balance(order, onlyValidates: true, moveLimit: moveLimit)
+        } catch {
+            if error.isMissingBalancer || error.code == .clusterAuthorizationFailed { return nil }
+            throw error
+        }
+    }
+
+    private static func targets(
+        of preview: BalanceStatus, emptying broker: Int32, _ partitions: [DrainPlan.Partition]
+    ) -> [TopicPartition: [Int32]] {
+        var homes: [TopicPartition: Int32] = [:]
+        for move in preview.moves where move.action == "copy" && move.source == broker && !move.isRunning {
+            homes[move.partition] = move.target
+        }
+        var targets: [TopicPartition: [Int32]] = [:]
+        for partition in partitions {
+            guard let home = homes[partition.place] else { continue }
+            targets[partition.place] = partition.target.map { $0 == broker ? home : $0 }
+        }
+        return targets
     }
 
     private static func partitions(
@@ -55,24 +116,49 @@ public struct BrokerDrain: Sendable {
         }
     }
 
-    /// Cordons the broker and begins the planned moves.
+    /// Begins the moves. A broker that runs is cordoned, unless it is being replaced: the cordon would stay
+    /// in the metadata after the broker has gone.
     public func begin() async throws(ClientError) -> Start {
-        try await Cordon.add(broker, admin)
-        let failures = try await admin.beginReassignments(plan.targets)
-        let isUndone = !failures.isEmpty && failures.count == plan.targets.count && !wasCordoned
-        if isUndone { try await Cordon.remove(broker, admin) }
+        let cordons = isOnline && (replacement == nil || preview == nil)
+        if cordons { try await Cordon.add(broker, admin) }
+        if preview != nil {
+            _ = try await admin.balance(.drain(broker: broker, replacement: replacement), moveLimit: 0)
+            return Start(refusals: [], isUndone: false)
+        }
+        let failures = try await admin.beginReassignments(targets)
+        let isUndone = !failures.isEmpty && failures.count == targets.count && !wasCordoned
+        if isUndone && cordons { try await Cordon.remove(broker, admin) }
         return Start(refusals: failures.keys.inOrder().compactMap { failures[$0] }, isUndone: isUndone)
     }
 
-    /// Waits until no partition is leaving the broker, or until the time is over.
-    /// - Returns: the number of partitions that are still leaving it.
-    public func wait(atMost limit: Duration) async throws(ClientError) -> Int {
-        var waited = Duration.zero
+    /// Waits until no partition is leaving the broker, the balancer needs an operator, or the time is over.
+    /// - Parameter report: called while partitions are leaving.
+    public func wait(
+        atMost limit: Duration, report: (Progress) -> Void = { _ in }
+    ) async throws(ClientError) -> Progress {
+        var watch = BalanceWatch(atMost: limit)
         while true {
-            let count = try await admin.listReassignments().count { $0.removing.contains(broker) }
-            if count == 0 || waited >= limit { return count }
-            Pause().wait(nanoseconds: .nanoseconds(seconds: Self.pauseSeconds))
-            waited += .seconds(Self.pauseSeconds)
+            let progress = try await progress()
+            if progress.leavingCount == 0 { return progress }
+            report(progress)
+            if !watch.pause(after: progress.status) { return progress }
         }
+    }
+
+    private func progress() async throws(ClientError) -> Progress {
+        let status = preview == nil ? nil : try await admin.describeBalance(moveLimit: 0)
+        // The controller counts the replicas of topics that the user may not see, too.
+        let held = status?.brokers.first { $0.id == broker }?.replicaCount ?? 0
+        let waitingCount = held - plan.stuck.count - plan.leaderless.count
+        if waitingCount > 0 { return Progress(leavingCount: waitingCount, status: status) }
+        let movingCount = try await admin.listReassignments().count { $0.removing.contains(broker) }
+        return Progress(leavingCount: movingCount, status: status)
+    }
+}
+
+extension [TopicDescription] {
+    /// The number of replicas that a broker has of these topics.
+    public func replicaCount(on broker: Int32) -> Int {
+        reduce(0) { sum, topic in sum + topic.partitions.count { $0.replicas.contains(broker) } }
     }
 }

@@ -24,6 +24,7 @@ PAGES = {
     "settings": (f"topics/{TOPIC}/settings", "retention.ms"), "groups": ("groups", "consumer (KIP-848)"),
     "stuck": (f"groups/{GROUP}", "Skip the record"), "members": ("groups/shipping", "packer"),
     "brokers": ("brokers", "Controllers"), "broker": ("brokers/2", "node.id"),
+    "balance": ("balance", "Moves left"),
     "rejections": ("rejections", "raise max.message.bytes")}
 
 
@@ -135,6 +136,16 @@ def check_move(person, folder):
     person.sees("Broker 2 leads the partition.")
 
 
+def check_balance(person):
+    visit(person, "balance", "Moves left")
+    for button, state in (("Pause", "Paused. No new moves"), ("Resume", "The balancer goes on")):
+        person.press(button)
+        person.sees(f"{button} the balancer?")
+        person.press(button)
+        person.sees(state)
+    assert ask(person.address, "/api/v1/balance")["state"] != "paused"
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--program", required=True)
@@ -165,6 +176,7 @@ def main():
         visit(person, "groups", "running")
         consumer.close()
         check_move(person, options.screenshots)
+        check_balance(person)
         check_search(person, now)
         check_tail(person, cluster)
         check_retention(person)

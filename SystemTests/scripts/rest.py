@@ -148,6 +148,7 @@ def expect(found, wanted):
 @check
 def health(client):
     expect(client.get("/health/live"), {"status": "UP"})
+    expect(client.get("/health/serving"), {"status": "SERVING"})
     expect(client.get("/health/ready"), {"status": "READY"})
 
 

@@ -17,7 +17,7 @@ struct DrainTests {
             let start = try await drain.begin()
             #expect(start.refusals.isEmpty && !start.isUndone)
             #expect(await Cordon.brokers(among: brokers, admin) == [id])
-            #expect(try await drain.wait(atMost: .zero) == 0)
+            #expect(try await drain.wait(atMost: .zero).leavingCount == 0)
             await #expect(throws: CommandFailure.self) { try await BrokerDrain(emptying: id + 1, admin) }
         }
     }

@@ -2,6 +2,7 @@ internal import Base
 internal import Broker
 internal import ClusterRules
 internal import KafkaProtocol
+internal import RecordFormat
 internal import Settings
 internal import TextFormats
 
@@ -30,7 +31,7 @@ enum OverviewEndpoints {
                 SchemaField("sentBytes", .count, "of this node since its start"),
                 SchemaField("problems", .list(.named("Problem"))),
                 SchemaField(
-                    "advice", .list(.named("Advice")), "what higher feature levels would protect against"),
+                    "advice", .list(.named("Advice")), "what would make the cluster safer"),
             ])
         ),
         (
@@ -128,6 +129,8 @@ enum OverviewEndpoints {
             }
         }
         problems.add(replication.cluster)
+        let findings = try findings(call, cluster.brokers.map(\.brokerID), quorum)
+        for finding in findings where finding.severity != .advice { problems.add(finding) }
         for directory in directories {
             for problem in directory.problems {
                 problems.add(problem, of: directory.result.logDir, broker: directory.broker)
@@ -157,12 +160,37 @@ enum OverviewEndpoints {
             json.field("requestCount", sum { $0.counters.requests.value })
             json.field("receivedBytes", sum { $0.counters.bytesIn.value })
             json.field("sentBytes", sum { $0.counters.bytesOut.value })
-            write(problems, advice, &json)
+            write(problems, advice, findings.filter { $0.severity == .advice }, &json)
         }
     }
 
-    private static func write(_ problems: ClusterProblems, _ advice: [FeatureAdvice], _ json: inout JSONText)
-    {
+    private static func findings(
+        _ call: Call, _ registered: [Int32], _ quorum: RaftEndpoints.Quorum
+    ) throws(RequestRefusal) -> [Finding] {
+        guard let survey = try call.node().replicaSurvey() else { throw .stopping }
+        let visible = try call.describable(topics: survey.leaderless.map(\.partition.topic))
+        var found: [Finding?] = survey.findings { visible.contains($0) }
+        found.append(Finding.ofVoters(count: quorum.currentVoters.count))
+        // A controller of an earlier release has no balancer.
+        var request = BalanceRequest()
+        request.maxMoves = 0
+        if quorum.leaderID >= 0, let status = try? BalanceEndpoints.ask(request, call) {
+            for broker in status.brokers where registered.contains(broker.brokerID) {
+                found.append(
+                    Finding.ofBroker(
+                        broker.brokerID, state: broker.state, detail: broker.detail,
+                        replicaCount: Int(broker.replicaCount)))
+            }
+            found += status.blockers.map {
+                Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
+            }
+        }
+        return found.compactMap { $0 }
+    }
+
+    private static func write(
+        _ problems: ClusterProblems, _ advice: [FeatureAdvice], _ findings: [Finding], _ json: inout JSONText
+    ) {
         json.array("problems") { json in
             for problem in problems.all {
                 json.object { json in
@@ -174,6 +202,12 @@ enum OverviewEndpoints {
             }
         }
         json.array("advice") { json in
+            for finding in findings {
+                json.object { json in
+                    json.field("message", ClusterProblems.sentence(finding.text))
+                    json.field("hint", "Run \(finding.remedy).")
+                }
+            }
             for one in advice {
                 json.object { json in
                     json.field("message", "Upgrade advised: \(one.risk).")

@@ -11,7 +11,8 @@ extension BrokerNode {
         let (id, image) = (configuration.nodeID, view.image)
         let broker = image.brokers[id]
         var facts = Readiness.Facts(
-            hasQuorum: view.hasQuorum, isFenced: view.needsUnfencing && broker?.isActive != true)
+            hasQuorum: view.hasQuorum,
+            isFenced: configuration.roles.contains(.broker) && broker?.isActive != true)
         for topic in image.topics.sortedByName {
             for (number, partition) in topic.partitions.enumerated() where partition.replicas.contains(id) {
                 facts.add(
@@ -51,8 +52,6 @@ extension BrokerNode {
     private struct MetadataView: Sendable {
         let image: MetadataImage
         let hasQuorum: Bool
-        /// False for the only node of a cluster, and for a controller without a broker.
-        let needsUnfencing: Bool
     }
 
     /// The image is a value, so the caller's thread walks the partitions and the lane does not.
@@ -64,8 +63,7 @@ extension BrokerNode {
                         MetadataView(
                             image: host.image,
                             hasQuorum: host.controller.isOnlyVoter
-                                || host.controller.leaderID != nil && host.feed.quorum.hasCaughtUp,
-                            needsUnfencing: host.membership.state != .single)
+                                || host.controller.leaderID != nil && host.feed.quorum.hasCaughtUp)
                     })
             }
         }

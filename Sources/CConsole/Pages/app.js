@@ -1,6 +1,7 @@
 // The frame of the console: navigation, theme, login and keyboard shortcuts.
 
 import * as session from './api.js';
+import { balancePage } from './balance.js';
 import { brokersPage, brokerPage, rejectionsPage } from './brokers.js';
 import { data, dialog, field, h, refusal, show } from './elements.js';
 import { groupPage, groupsPage } from './groups.js';
@@ -12,6 +13,7 @@ const pages = [
     { path: 'topics', name: 'Topics', key: 't', run: topicsPage, one: topicPage },
     { path: 'groups', name: 'Groups', key: 'g', run: groupsPage, one: groupPage },
     { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage },
+    { path: 'balance', name: 'Balance', key: 'l', run: balancePage },
     { path: 'rejections', name: 'Rejections', key: 'r', run: rejectionsPage },
 ];
 const main = document.getElementById('content');

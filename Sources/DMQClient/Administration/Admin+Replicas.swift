@@ -45,12 +45,21 @@ extension Admin {
             })
     }
 
-    /// Reassigns partitions to other brokers. The response comes when the moves have begun.
+    /// Reassigns partitions to other brokers. The response comes when the moves have begun. The balancer of
+    /// dmq takes the partitions as placed by hand.
     /// - Parameter targets: node IDs, the preferred leader first; nil cancels a reassignment.
     public func reassign(
         _ targets: [TopicPartition: [Int32]?]
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
-        let request = AlterPartitionReassignmentsRequest(
+        try await reassign(targets, isPlacedByHand: true)
+    }
+
+    /// Reassigns partitions to other brokers.
+    /// - Parameter isPlacedByHand: false if any brokers would do, so that the balancer may move them again.
+    public func reassign(
+        _ targets: [TopicPartition: [Int32]?], isPlacedByHand: Bool
+    ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
+        var request = AlterPartitionReassignmentsRequest(
             timeoutMilliseconds: milliseconds,
             topics: NameDictionary(grouping: targets, by: \.key.topic).sorted { $0.key < $1.key }.map {
                 name, targets in
@@ -60,6 +69,7 @@ extension Admin {
                         .init(partitionIndex: $0.key.partition, replicas: $0.value)
                     })
             })
+        if !isPlacedByHand { request.unknownTaggedFields = [ComputedPlacementField.make()] }
         return try await ask(
             request,
             refusal: { response, broker in

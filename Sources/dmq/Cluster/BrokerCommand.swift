@@ -7,7 +7,7 @@ import SystemIO
 /// `dmq broker`: shows brokers, and prepares them for maintenance.
 enum BrokerCommand {
     private enum Action: String, CommandAction {
-        case list, cordon, uncordon, drain, unregister
+        case list, cordon, uncordon, drain, replace, unregister
         case moveLogs = "move-logs"
     }
 
@@ -21,13 +21,14 @@ enum BrokerCommand {
                 return try await forEach(ids, command, output, "cordoned") { try await Cordon.add($0, admin) }
             case .uncordon:
                 return try await forEach(ids, command, output, "uncordoned") {
-                    try await Cordon.remove($0, admin)
+                    try await uncordon($0, admin)
                 }
             case .drain: return try await DrainRun(command, admin, output, broker: ids[0]).run()
+            case .replace: return try await ReplaceRun(command, admin, output, old: ids[0], new: ids[1]).run()
             case .moveLogs: return try await ReplicaMove(command, admin, output, broker: ids[0]).run()
             case .unregister:
                 return try await forEach(ids, command, output, "unregistered") {
-                    try await admin.unregisterBroker($0)
+                    try await unregister($0, admin)
                 }
             }
         }
@@ -46,9 +47,11 @@ enum BrokerCommand {
                 name: "cordon", summary: "Stops placing new replicas on brokers. Existing ones stay.",
                 arguments: ids, examples: [CommandExample("dmq broker cordon 3", "before its disks change")]),
             CommandDescription(
-                name: "uncordon", summary: "Allows new replicas on brokers again.", arguments: ids),
+                name: "uncordon", summary: "Allows new replicas on brokers again, and ends their drains.",
+                arguments: ids),
             CommandDescription(
-                name: "drain", summary: "Cordons a broker and moves all its replicas to others.",
+                name: "drain",
+                summary: "Cordons a broker, dead or alive, and moves all its replicas to others.",
                 options: [
                     CommandOption("dry-run", .flag, summary: "show the moves, and change nothing"),
                     CommandOption("no-wait", .flag, summary: "end when the moves have begun"),
@@ -58,6 +61,7 @@ enum BrokerCommand {
                     CommandExample("dmq broker drain 3 --dry-run", "where its partitions would go"),
                     CommandExample("dmq broker drain 3 --timeout 2h", "waits for up to two hours"),
                 ]),
+            ReplaceRun.description,
             ReplicaMove.description,
             CommandDescription(
                 name: "unregister", summary: "Removes offline brokers from the cluster for good.",
@@ -93,6 +97,31 @@ enum BrokerCommand {
             }
         }
         return isClean
+    }
+
+    private static func uncordon(_ id: Int32, _ admin: Admin) async throws {
+        let wasDraining = try await admin.endDrain(of: id)
+        let isOnline = try await admin.describeCluster().brokers.contains { $0.id == id }
+        if isOnline || !wasDraining { return try await Cordon.remove(id, admin) }
+        Program.complain(
+            "the drain has ended; if offline broker \(id) has a cordon, run this again when it is back")
+    }
+
+    /// Unregisters a broker, and warns of what stays behind.
+    private static func unregister(_ id: Int32, _ admin: Admin) async throws {
+        try await admin.unregisterBroker(id)
+        let topics = (try? await admin.describeTopics())?.values.compactMap { try? $0.get() } ?? []
+        let count = topics.replicaCount(on: id)
+        if count > 0 {
+            Program.complain(
+                "warning: broker \(id) still has \(counted(count, "replica")), so these partitions lack a copy; "
+                    + "move them with dmq broker drain \(id)")
+        }
+        if (try? await admin.describeQuorum())?.voters.contains(where: { $0.id == id }) == true {
+            Program.complain(
+                "warning: node \(id) is still a voter, and counts as one that has failed; give its vote to "
+                    + "another node with dmq broker replace \(id) NEW")
+        }
     }
 
     // MARK: list

@@ -8,7 +8,7 @@ import SystemIO
 /// `dmq cluster`: shows the cluster and its health, and changes the voters of its metadata quorum.
 enum ClusterCommand {
     private enum Action: String, CommandAction {
-        case info, format, export, health, quorum, features
+        case info, format, export, health, balance, quorum, features
         case addController = "add-controller"
         case removeController = "remove-controller"
     }
@@ -22,6 +22,7 @@ enum ClusterCommand {
                 try await ExportRun(command, client).run()
             }
         case .health: try await ClientOptions.withOutput(command) { try await health(command, $0, $1) }
+        case .balance: try await balance(command)
         case .quorum: try await withAdmin(command, showQuorum)
         case .addController: try await withAdmin(command, addController)
         case .removeController: try await withAdmin(command, removeController)
@@ -48,6 +49,7 @@ enum ClusterCommand {
                 examples: [
                     CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
                 ]),
+            BalanceRun.description,
             CommandDescription(
                 name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
             CommandDescription(
@@ -91,6 +93,11 @@ enum ClusterCommand {
             try await body(command, Admin(client, command), output)
             return true
         }
+    }
+
+    private static func balance(_ command: ParsedCommand) async throws -> Int32 {
+        let balance = try BalanceRun(command)
+        return try await ClientOptions.withOutput(command) { try await balance.run(Admin($0), $1) }
     }
 
     private static func showQuorum(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
@@ -147,7 +154,7 @@ enum ClusterCommand {
             for move in health.moves {
                 try output.line("moving: \(move.partition) \(move.state.progress ?? "")")
             }
-            try output.line((health.problems.isEmpty ? "all is well: " : "") + health.summary)
+            try output.line(health.verdict + health.summary)
         }
         return health.problems.isEmpty
     }
@@ -157,6 +164,12 @@ enum ClusterCommand {
     private static func addController(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws
     {
         let id = try BrokerCommand.nodeID(command.arguments[0])
+        try await addVoter(id, command, admin)
+        try tell(id, isVoter: true, command, output)
+    }
+
+    /// - Parameter command: has the options `--address` and `--timeout`.
+    static func addVoter(_ id: Int32, _ command: ParsedCommand, _ admin: Admin) async throws {
         let quorum = try await quorum(with: id, command, admin)
         // A node with a new disk is listed with the directory of the old one as well, which fetches no more.
         let node = quorum.observers.filter { $0.id == id }
@@ -177,7 +190,6 @@ enum ClusterCommand {
         }
         let listener = quorum.voters.flatMap(\.endpoints).first?.listener ?? "CONTROLLER"
         try await admin.addVoter(id, directoryID: directory, listener: listener, endpoint: endpoint)
-        try tell(id, isVoter: true, command, output)
     }
 
     /// The quorum when it knows a node, or after `--timeout`. A node follows the metadata some moments after
@@ -228,16 +240,25 @@ enum ClusterCommand {
         _ command: ParsedCommand, _ admin: Admin, _ output: Output
     ) async throws {
         let id = try BrokerCommand.nodeID(command.arguments[0])
+        try await removeVoter(id, admin)
+        try tell(id, isVoter: false, command, output)
+    }
+
+    static func removeVoter(_ id: Int32, _ admin: Admin) async throws {
         guard let voter = try await admin.describeQuorum().voters.first(where: { $0.id == id }) else {
             throw CommandFailure("node \(id) is no voter; dmq cluster quorum shows the voters")
         }
+        try await admin.removeVoter(id, directoryID: directory(of: voter))
+    }
+
+    /// - Throws: if the voters cannot be changed yet.
+    static func directory(of voter: QuorumDescription.Replica) throws -> DirectoryID {
         guard let directory = voter.directoryID else {
             throw CommandFailure(
-                "the quorum does not know the directory ID of node \(id) yet; start all voters, then run "
-                    + "dmq cluster features --set kraft.version=1")
+                "the quorum does not know the directory ID of node \(voter.id) yet; start all voters, then "
+                    + "run dmq cluster features --set kraft.version=1")
         }
-        try await admin.removeVoter(id, directoryID: directory)
-        try tell(id, isVoter: false, command, output)
+        return directory
     }
 
     private static func tell(

@@ -36,6 +36,10 @@ struct ClusterHealth {
         var reserves: [Int32: Int64] = [:]
         /// Levels by the names of the features.
         var features: [String: Int16] = [:]
+        /// Of topics with partitions that have no leader.
+        var candidates: [TopicPartition: LeaderCandidates] = [:]
+        /// Nil if the cluster has no balancer, or it did not respond.
+        var balance: BalanceStatus?
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -47,6 +51,8 @@ struct ClusterHealth {
     private(set) var problems: [Problem] = []
     private(set) var moves: [Move] = []
     private(set) var summary = ""
+    /// The start of the last line; empty if there are problems.
+    private(set) var verdict = ""
 
     /// A risk that is no problem and leaves the exit status as it is: a cluster may keep its feature levels
     /// on purpose, and a nearly full disk works.
@@ -78,7 +84,13 @@ struct ClusterHealth {
         for directory in report.directories {
             look(at: directory, reserve: report.reserves[directory.broker] ?? 0)
         }
+        for finding in report.findings { add(finding) }
         for topic in report.topics.sorted(by: { $0.name < $1.name }) { look(at: topic, report) }
+        if problems.isEmpty {
+            verdict =
+                Finding.ofVoters(count: voters.count) == nil
+                ? "all is well: " : "works, but no voter may fail: "
+        }
         let partitionCount = report.topics.reduce(0) { $0 + $1.partitions.count }
         summary =
             "\(counted(report.cluster.brokers.count, "broker")), "
@@ -89,6 +101,14 @@ struct ClusterHealth {
 
     private mutating func add(_ isSevere: Bool, _ text: String) {
         problems.append(Problem(isSevere: isSevere, text: text))
+    }
+
+    private mutating func add(_ finding: Finding) {
+        if finding.severity == .advice {
+            advice.append(Advice(text: finding.text, command: finding.remedy))
+        } else {
+            add(finding.severity == .broken, "\(finding.text); \(finding.remedy)")
+        }
     }
 
     private static func text(_ problem: QuorumProblem) -> String {
@@ -136,14 +156,14 @@ struct ClusterHealth {
             case .offline:
                 add(
                     problem.isSevere,
-                    "\(name) has no leader; its replicas are on \(Self.list(partition.replicas))")
+                    "\(name) has no leader; its replicas are on \(brokerList(partition.replicas))")
             case .underMinimum, .underReplicated:
                 let missing = partition.replicas.filter {
                     !partition.inSyncReplicas.contains($0) && !(state.move?.adding.contains($0) ?? false)
                 }
                 add(
                     problem.isSevere,
-                    "\(name) is not in sync on \(Self.list(missing))" + Self.consequence(state)
+                    "\(name) is not in sync on \(brokerList(missing))" + Self.consequence(state)
                         + Self.lag(of: missing, state))
             }
         }
@@ -157,10 +177,6 @@ struct ClusterHealth {
     private static func lag(of missing: [Int32], _ state: ReplicaState) -> String {
         guard let count = state.missingRecordCount(on: missing), count > 0 else { return "" }
         return " (\(counted(count, "record")) behind)"
-    }
-
-    private static func list(_ ids: [Int32]) -> String {
-        (ids.count == 1 ? "broker " : "brokers ") + ids.map { "\($0)" }.joined(separator: ", ")
     }
 }
 
@@ -203,8 +219,13 @@ extension ClusterHealth.Report {
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
         async let levels = try? last.describeFeatures()
+        let (hasController, described) = (quorum != nil, topics)
+        async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
+        async let electable = Self.candidates(in: described, last)
 
         replication = await followers
+        balance = await balancing
+        candidates = await electable
         for feature in await levels ?? [] { features[feature.name] = feature.level }
         for move in await ongoing ?? [] { moves[move.partition] = move }
         if let answers = await answers {

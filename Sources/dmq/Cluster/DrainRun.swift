@@ -25,23 +25,62 @@ struct DrainRun {
     func run() async throws -> Bool {
         let drain = try await BrokerDrain(emptying: broker, admin)
         let plan = drain.plan
-        complain("there is no other broker for", plan.stuck)
-        complain("without a leader nothing can be copied of", plan.leaderless)
-        let leftCount = plan.stuck.count + plan.leaderless.count
+        let leftCount = Self.complainAboutStayingPartitions(of: plan)
         let isDryRun = command.flag("dry-run")
-        for partition in plan.targets.keys.inOrder() where isDryRun || command.flag("json") {
-            try tell(partition, plan.targets[partition] ?? [])
+        for partition in drain.targets.keys.inOrder() where isDryRun || command.flag("json") {
+            try tell(partition, drain.targets[partition] ?? [])
         }
-        if isDryRun { return leftCount == 0 }
+        if isDryRun { return Self.complainAboutBlockers(of: drain) && leftCount == 0 }
         if plan.targets.isEmpty && plan.leaving.isEmpty && leftCount > 0 { return false }
         return try await carryOut(drain, leftCount: leftCount) && leftCount == 0
     }
 
-    private func complain(_ reason: String, _ partitions: [TopicPartition]) {
-        if partitions.isEmpty { return }
-        let names = partitions.prefix(Self.namedCount).map { "\($0)" }.joined(separator: ", ")
-        let more = partitions.count - Self.namedCount
-        Program.complain("\(reason) \(names)" + (more > 0 ? ", and \(more) more" : ""))
+    /// - Returns: the number of partitions that cannot leave the broker.
+    static func complainAboutStayingPartitions(of plan: DrainPlan) -> Int {
+        func complain(_ reason: String, _ partitions: [TopicPartition]) {
+            if !partitions.isEmpty {
+                Program.complain("\(reason) \(shortList(partitions, limit: namedCount))")
+            }
+        }
+        complain("there is no other broker for", plan.stuck)
+        complain("without a leader nothing can be copied of", plan.leaderless)
+        return plan.stuck.count + plan.leaderless.count
+    }
+
+    /// Says why the balancer would leave out partitions that have a place to go.
+    /// - Returns: whether it would move all of them without an operator.
+    static func complainAboutBlockers(of drain: BrokerDrain) -> Bool {
+        guard let preview = drain.preview, drain.targets.count < drain.plan.targets.count else { return true }
+        for line in BalanceReport.lines(preview.blockers) { Program.complain(line) }
+        return !preview.blockers.contains { blocker in
+            blocker.reason == "drain"
+                && Finding.ofBlocker(cause: blocker.cause, reason: blocker.reason, message: "", remedy: "")
+                    != nil
+        }
+    }
+
+    /// Waits for a drain that has begun, and shows its progress.
+    /// - Throws: if partitions that could leave the broker are still there.
+    static func wait(for drain: BrokerDrain, of broker: Int32, atMost limit: Duration) async throws {
+        let line = StatusLine()
+        defer { line.erase() }
+        let end = try await drain.wait(atMost: limit) { progress in
+            let report = progress.status.map { BalanceReport(status: $0) }
+            let blocker = progress.status.flatMap { $0.runningCount == 0 ? $0.blockers.first : nil }
+            line.show(
+                "\(counted(progress.leavingCount, "partition")) left on broker \(broker)"
+                    + (blocker.map { "; \($0.message)" } ?? report?.remainder ?? ""))
+        }
+        if end.leavingCount == 0 { return }
+        let left = counted(end.leavingCount, "partition")
+        guard let status = end.status, status.isHalted else {
+            throw CommandFailure(
+                "\(left) still leave broker \(broker), also without this command; "
+                    + "run it again to wait, with a longer --timeout")
+        }
+        line.erase()
+        for text in BalanceReport(status: status).summary { Program.complain(text) }
+        throw CommandFailure("\(left) cannot leave broker \(broker) for now; the drain goes on when they can")
     }
 
     /// - Parameter leftCount: the number of partitions that stay on the broker.
@@ -52,12 +91,8 @@ struct DrainRun {
             Program.complain("nothing was moved; broker \(broker) takes new replicas as before")
             return false
         }
-        let lateCount =
-            command.flag("no-wait") ? 0 : try await drain.wait(atMost: command.duration("timeout"))
-        if lateCount > 0 {
-            throw CommandFailure(
-                "\(counted(lateCount, "partition")) still leave broker \(broker), also without this command; "
-                    + "run it again to wait, with a longer --timeout")
+        if !command.flag("no-wait") {
+            try await Self.wait(for: drain, of: broker, atMost: command.duration("timeout"))
         }
         if !start.refusals.isEmpty {
             Program.complain("broker \(broker) stays cordoned; dmq broker uncordon \(broker) undoes that")
@@ -66,7 +101,7 @@ struct DrainRun {
         let movingCount = drain.plan.targets.count + drain.plan.leaving.count
         if !command.flag("json") {
             try output.line(
-                "broker \(broker) is cordoned"
+                "broker \(broker) is \(drain.isOnline ? "cordoned" : "offline")"
                     + (command.flag("no-wait") && movingCount > 0
                         ? ", \(counted(movingCount, "partition")) on the way"
                         : leftCount == 0 ? " and has no replicas" : ""))

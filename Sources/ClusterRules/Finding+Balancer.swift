@@ -1,0 +1,49 @@
+/// Findings in the status of the balancer. The names are those of the API Balance.
+extension Finding {
+    /// Causes that pass by themselves, or that health reports already as an offline broker or a partition's
+    /// problem.
+    private static let passingCauses = [
+        "absent-broker", "demoted-broker", "no-load-report", "out-of-sync", "no-leader",
+    ]
+
+    /// A broker that is demoted or lost; nil for other states.
+    /// - Parameter detail: why it is demoted, or since when it is absent.
+    public static func ofBroker(_ id: Int32, state: String, detail: String?, replicaCount: Int) -> Finding? {
+        let detail = detail.map { ": \($0)" } ?? ""
+        switch state {
+        case "demoted":
+            return Finding(
+                .atRisk, .broker, "broker \(id) is demoted, and others lead in its place\(detail)",
+                remedy: "look at its log, its disks and its network; it leads again when it has recovered")
+        case "lost" where replicaCount > 0:
+            return Finding(
+                .atRisk, .broker, "broker \(id) is lost, and not all of its replicas are restored\(detail)",
+                remedy: "start it, or run dmq broker replace \(id) NEW; dmq cluster balance shows the copies")
+        case "lost":
+            return Finding(
+                .atRisk, .broker, "broker \(id) is lost, and has no replicas any more\(detail)",
+                remedy: "start it, or run dmq broker unregister \(id)")
+        default: return nil
+        }
+    }
+
+    /// A blocker that needs an operator; nil if it passes, or only keeps the load uneven.
+    /// - Parameter reason: of the moves that are held up.
+    public static func ofBlocker(cause: String, reason: String?, message: String, remedy: String) -> Finding?
+    {
+        if passingCauses.contains(cause) { return nil }
+        let task: String
+        switch reason {
+        case "lost-broker": task = "restore the replicas of a lost broker"
+        case "drain": task = "drain a broker"
+        case "disk-space": task = "relieve a disk that fills up"
+        case "rack-spread":
+            return Finding(
+                .advice, .partitions, "the balancer cannot spread replicas over the racks: \(message)",
+                remedy: "dmq cluster balance")
+        case _ where cause == "many-absent-brokers": task = "restore replicas"
+        default: return nil
+        }
+        return Finding(.atRisk, .partitions, "the balancer cannot \(task): \(message)", remedy: remedy)
+    }
+}

@@ -1,0 +1,26 @@
+public import DMQClient
+
+extension ClientError {
+    /// The request was for the balancer, and the controller has none: it is Kafka, or an earlier release.
+    public var isMissingBalancer: Bool {
+        if case .link(.unsupportedAPI) = self { return true }
+        return code == .unsupportedVersion
+    }
+}
+
+extension Admin {
+    /// Ends the drain of a broker in the balancer.
+    /// - Returns: whether there was one. False as well if the caller may not see the balancer.
+    public func endDrain(of broker: Int32) async throws(ClientError) -> Bool {
+        let status: BalanceStatus
+        do throws(ClientError) {
+            status = try await describeBalance(moveLimit: 0)
+        } catch {
+            if error.isMissingBalancer || error.code == .clusterAuthorizationFailed { return false }
+            throw error
+        }
+        guard status.brokers.contains(where: { $0.id == broker && $0.isDraining }) else { return false }
+        _ = try await balance(.endDrain(broker: broker), moveLimit: 0)
+        return true
+    }
+}

@@ -1,0 +1,32 @@
+import Base
+internal import SystemIO
+
+/// Shows progress on the standard error: one line that changes on a terminal, or a line now and then for logs.
+final class StatusLine {
+    private static let terminalNanoseconds: UInt64 = 200_000_000
+    private static let eraseLine = "\r\u{1B}[K"
+
+    private let clock = SystemClock()
+    private let isTerminal = StandardStream.error.isTerminal
+    private let logNanoseconds: UInt64
+    /// When the last line was shown, or else the first one was offered.
+    private var last: UInt64?
+    private var isShown = false
+
+    /// - Parameter logSeconds: the time between lines if the standard error is no terminal.
+    init(logSeconds: UInt64 = 10) { logNanoseconds = logSeconds * 1_000_000_000 }
+
+    /// Shows a line if it is time for one.
+    func show(_ text: @autoclosure () -> String) {
+        let now = clock.monotonicNanoseconds()
+        let since = last ?? now
+        last = since
+        guard now - since >= (isTerminal ? Self.terminalNanoseconds : logNanoseconds) else { return }
+        (last, isShown) = (now, true)
+        let line = escapingControls(text())
+        _ = try? StandardStream.error.write(isTerminal ? Self.eraseLine + line : line + "\n")
+    }
+
+    /// Removes the line from the terminal.
+    func erase() { if isTerminal, isShown { _ = try? StandardStream.error.write(Self.eraseLine) } }
+}

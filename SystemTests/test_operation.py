@@ -1,0 +1,353 @@
+"""What an operator does with a cluster: rolling restarts, health, the balancer, drains and replacements."""
+
+import json
+import shutil
+import socket
+import threading
+import time
+import urllib.error
+import urllib.request
+from base64 import b64encode
+
+import confluent_kafka
+import pytest
+
+from harness import AUTHORIZER
+from scripts.ports import reserve
+from scripts.rest import Client
+
+PATIENCE_SECONDS = 120
+SETTINGS = {
+    "dmq.lanes": "1",
+    "offsets.topic.num.partitions": "4",
+    "transaction.state.log.num.partitions": "4",
+    "group.initial.rebalance.delay.ms": "0",
+    # Kafka's time-outs, for a machine that is busy with other tests.
+    "controller.quorum.fetch.timeout.ms": "2000",
+    "controller.quorum.election.timeout.ms": "1000",
+    "controller.quorum.request.timeout.ms": "2000",
+}
+WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
+
+
+def wait_for(what, condition):
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while not (found := condition()):
+        assert time.monotonic() < deadline, f"waited in vain for {what}"
+        time.sleep(0.1)
+    return found
+
+
+def free_port():
+    while True:
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        if reserve(port):
+            return port
+
+
+class Cluster:
+    """Nodes with fixed ports and directories. The first `voters` of them form the quorum."""
+
+    def __init__(self, system, settings=None, voters=3):
+        self.system = system
+        self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, 6)}
+        self.running = {}
+        quorum = ",".join(f"{node}@{self.addresses[node]}" for node in range(1, voters + 1))
+        self.settings = {**SETTINGS, "controller.quorum.voters": quorum, **(settings or {})}
+        self.start(*range(1, voters + 1))
+
+    @property
+    def bootstrap(self):
+        return ",".join(self.addresses[node] for node in self.running)
+
+    def data(self, node):
+        return self.system.folder / f"node-{node}"
+
+    def start(self, *nodes, waits=True):
+        for node in nodes:
+            own = {"node.id": node, "listeners": f"PLAINTEXT://{self.addresses[node]}"}
+            self.running[node] = self.system.start_broker({**self.settings, **own}, self.data(node))
+        for node in nodes if waits else ():
+            wait_for(f"node {node}", lambda node=node: self.http(node, "/health/ready")[0] == 200)
+
+    def stop(self, node, kills=False):
+        process = self.running.pop(node)
+        process.kill() if kills else process.terminate()
+        process.wait(PATIENCE_SECONDS)
+
+    def http(self, node, path, body=None):
+        return http(self.addresses[node], path, body)
+
+    def dmq(self, *words, status=0):
+        finished = self.system.run(self.system.dmq, *words, "-b", self.bootstrap, seconds=PATIENCE_SECONDS)
+        assert status is None or finished.status == status, finished.output
+        return finished.output
+
+    def health(self):
+        return self.dmq("cluster", "health", status=None)
+
+    def balance(self, *words):
+        return json.loads(self.dmq("cluster", "balance", "--json", *words))
+
+    def partitions(self, topic):
+        _, answer = self.http(next(iter(self.running)), f"/api/v1/metadata/topics/{topic}")
+        return answer.get("partitions", [])
+
+    def replica_count(self, node):
+        topics = ("events", "__consumer_offsets", "__transaction_state")
+        return sum(node in partition["replicas"] for topic in topics for partition in self.partitions(topic))
+
+    def voters(self):
+        return sorted(voter["nodeId"] for voter in self.http(1, "/api/v1/raft/status")[1]["voters"])
+
+    def wait_offline(self, node):
+        wait_for("the fencing", lambda: f"broker {node} is offline" in self.health())
+
+    def fill(self, count, size=1000):
+        producer = confluent_kafka.Producer({"bootstrap.servers": self.bootstrap})
+        for number in range(count):
+            producer.produce("events", b"x" * size, key=str(number))
+        assert producer.flush(PATIENCE_SECONDS) == 0
+
+    def throttle(self, rate):
+        """Slows down the replicas that are not in sync. None lifts the limit."""
+        self.dmq("config", "set", "--topic", "events", "follower.replication.throttled.replicas=*")
+        self.dmq("config", "set", "--broker", "all", f"follower.replication.throttled.rate={rate or 1 << 40}")
+
+
+def http(address, path, body=None, user=None):
+    """The status and the JSON of the response; status 0 without one."""
+    headers = {"Authorization": "Basic " + b64encode(f"{user}:secret".encode()).decode()} if user else {}
+    data = None if body is None else json.dumps(body).encode()
+    try:
+        with urllib.request.urlopen(urllib.request.Request(f"http://{address}{path}", data, headers), timeout=60) as answer:
+            return answer.status, json.load(answer)
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
+    except OSError:
+        return 0, {}
+
+
+class Load(threading.Thread):
+    """Writes with acks=all, and notes each time that a broker finds too few in-sync replicas."""
+
+    def __init__(self, cluster):
+        super().__init__(daemon=True)
+        self.ending = threading.Event()
+        self.acknowledged = 0
+        self.errors = []
+        self.producer = confluent_kafka.Producer(
+            {"bootstrap.servers": cluster.bootstrap, "acks": "all", "retries": 0, "linger.ms": 20}
+        )
+        self.start()
+
+    def run(self):
+        def delivered(error, _):
+            if error:
+                self.errors.append(error.name())
+            else:
+                self.acknowledged += 1
+
+        while not self.ending.wait(0.02):
+            self.producer.produce("events", b"x" * 100, on_delivery=delivered)
+            self.producer.poll(0)
+        self.producer.flush(PATIENCE_SECONDS)
+
+    def end(self):
+        self.ending.set()
+        self.join()
+
+
+@pytest.mark.seconds(15)
+def test_a_rolling_restart_that_follows_the_probe_keeps_enough_replicas_in_sync(system):
+    cluster = Cluster(system)
+    cluster.dmq("topic", "create", "events", "--partitions", "3")
+    load = Load(cluster)
+    cluster.throttle(1000)
+    cluster.stop(3)
+    cluster.fill(8000)
+    cluster.start(3, waits=False)
+    wait_for("the reason", lambda: "not in sync yet" in cluster.http(3, "/health/ready")[1].get("message", ""))
+    assert cluster.http(3, "/health/serving") == (200, {"status": "SERVING"})
+    cluster.throttle(None)
+    for node in (3, 2, 1):
+        if node != 3:
+            cluster.stop(node)
+            cluster.start(node, waits=False)
+        wait_for("the probe", lambda node=node: cluster.http(node, "/health/ready")[0] == 200)
+        _, topic = cluster.http(node, "/api/v1/metadata/topics/events")
+        assert all(node in partition["isr"] for partition in topic["partitions"])
+    load.end()
+    assert load.acknowledged > 0
+    assert not [name for name in load.errors if name.startswith("NOT_ENOUGH_REPLICAS")]
+
+    # The last node stays in its load balancer, and a start of all nodes at once comes to an end.
+    cluster.stop(3, kills=True)
+    cluster.stop(2, kills=True)
+    wait_for("the loss of the quorum", lambda: cluster.http(1, "/api/v1/raft/status")[1].get("leaderId") == -1)
+    assert cluster.http(1, "/health/ready")[0] == 200
+    cluster.stop(1, kills=True)
+    cluster.start(1, 2, 3)
+
+
+@pytest.mark.seconds(10)
+def test_health_names_the_way_out_when_the_last_in_sync_replica_returns_empty(system):
+    # Without eligible leader replicas only the last in-sync replica is known to have all records.
+    cluster = Cluster(system, {**WITHOUT_BALANCER, "dmq.new.cluster.features": "kafka-3.9"}, voters=1)
+    cluster.start(2, 3)
+    cluster.dmq("topic", "create", "events")
+    cluster.http(1, "/api/v1/metadata/reassignments", {"topic": "events", "partition": 0, "replicas": [2, 3]})
+    wait_for("the move", lambda: [sorted(one["isr"]) for one in cluster.partitions("events")] == [[2, 3]])
+    cluster.fill(10)
+    cluster.stop(3)
+    cluster.stop(2)
+    cluster.start(3)
+    wait_for("the cause", lambda: "records are offline, on broker 2; start broker 2" in cluster.health())
+    assert "nothing was changed" in cluster.dmq("broker", "replace", "2", "1", status=1)
+
+    shutil.rmtree(cluster.data(2))
+    cluster.start(2)
+    command = "dmq topic elect-leaders events --unclean"
+    assert "has lost its log" in (health := cluster.health())
+    assert command in health
+    assert any(command in one["hint"] for one in cluster.http(1, "/api/v1/overview")[1]["problems"])
+    cluster.dmq(*command.split()[1:])
+    wait_for("health", lambda: "all is well" in cluster.health())
+    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 10
+
+
+def transact(cluster, offset):
+    """Writes a record and commits an offset of the group billing, in one transaction."""
+    common = {"bootstrap.servers": cluster.bootstrap}
+    consumer = confluent_kafka.Consumer({**common, "group.id": "billing"})
+    producer = confluent_kafka.Producer({**common, "transactional.id": "biller"})
+    producer.init_transactions(PATIENCE_SECONDS)
+    (before,) = consumer.committed([confluent_kafka.TopicPartition("events", 0)], PATIENCE_SECONDS)
+    producer.begin_transaction()
+    producer.produce("events", b"bill", partition=0)
+    position = [confluent_kafka.TopicPartition("events", 0, offset)]
+    producer.send_offsets_to_transaction(position, consumer.consumer_group_metadata(), PATIENCE_SECONDS)
+    producer.commit_transaction(PATIENCE_SECONDS)
+    consumer.close()
+    return before.offset
+
+
+@pytest.mark.seconds(25)
+def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
+    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster.dmq("topic", "create", "events", "--partitions", "6")
+    cluster.fill(6000)
+    transact(cluster, 1)
+    cluster.stop(3, kills=True)
+    cluster.wait_offline(3)
+    assert "broker 4 is not online" in cluster.dmq("broker", "replace", "3", "4", status=1)
+    cluster.start(4)
+    planned = cluster.dmq("broker", "replace", "3", "4", "--dry-run")
+    assert "14 replicas of broker 3 would move to broker 4" in planned
+    assert (cluster.voters(), cluster.replica_count(3)) == ([1, 2, 3], 14)
+
+    cluster.throttle(1000)
+    assert "run it again" in cluster.dmq("broker", "replace", "3", "4", "--timeout", "8s", status=1)
+    assert cluster.voters() == [1, 2, 4]
+    cluster.throttle(None)
+    assert "broker 3 is unregistered" in cluster.dmq("broker", "replace", "3", "4")
+    wait_for("health", lambda: "all is well: 3 brokers, 3 voters" in cluster.health())
+    assert (cluster.replica_count(3), cluster.replica_count(4)) == (0, 14)
+    assert "nothing is left to do" in cluster.dmq("broker", "replace", "3", "4")
+    assert transact(cluster, 2) == 1
+
+    cluster.start(5)
+    assert "stop it, and run this command again" in cluster.dmq("broker", "replace", "2", "5")
+    cluster.stop(2)
+    cluster.wait_offline(2)
+    assert "broker 2 is unregistered" in cluster.dmq("broker", "replace", "2", "5")
+    wait_for("health", lambda: "all is well: 3 brokers, 3 voters" in cluster.health())
+    assert cluster.voters() == [1, 4, 5]
+    assert transact(cluster, 3) == 2
+    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 6003
+    assert cluster.balance()["placedByHandCount"] == 0
+
+
+@pytest.mark.seconds(10)
+def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(system):
+    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster.dmq("topic", "create", "events", "--partitions", "3", "--replicas", "2")
+    cluster.stop(3)
+    cluster.wait_offline(3)
+    warnings = cluster.dmq("broker", "unregister", "3")
+    assert "still has 2 replicas" in warnings
+    assert "still a voter" in warnings
+    assert "broker 3 is not registered, but has 2 replicas" in cluster.health()
+    assert "has no replicas" in cluster.dmq("broker", "drain", "3", "--timeout", "100s")
+    cluster.dmq("cluster", "remove-controller", "3")
+    health = wait_for("health", lambda: (text := cluster.health()) and "no voter may fail" in text and text)
+    assert "advice: two voters tolerate no failure" in health
+    assert "Two voters" in cluster.http(1, "/api/v1/overview")[1]["advice"][0]["message"]
+
+
+@pytest.mark.seconds(20)
+def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(system):
+    cluster = Cluster(system, voters=1)
+    cluster.dmq("topic", "create", "events", "--partitions", "6", "--replicas", "1")
+    cluster.fill(18_000)
+    cluster.throttle(1000)
+    assert cluster.dmq("cluster", "balance", "--pause").startswith("paused: ")
+    cluster.start(2)
+    rest = Client(cluster.addresses[2])
+    plan = wait_for("a plan", lambda: (status := cluster.balance("--dry-run"))["remainingBytes"] and status)
+    assert {(move["source"], move["target"]) for move in plan["moves"]} == {(1, 2)}
+    assert rest.post("/api/v1/balance/start?dryRun=true", None, 200)["moves"] == plan["moves"]
+    assert rest.get("/api/v1/balance").keys() == plan.keys()
+    assert "paused: " in cluster.dmq("cluster", "balance", "--wait", status=1)
+    assert cluster.replica_count(2) == 0
+
+    assert rest.post("/api/v1/balance/resume", None, 200)["state"] != "paused"
+    wait_for("a copy", lambda: "running" in cluster.dmq("cluster", "balance"))
+    assert "reverted\npaused: " in cluster.dmq("cluster", "balance", "--cancel")
+    wait_for("the end of the copies", lambda: rest.get("/api/v1/balance")["runningCount"] == 0)
+    cluster.throttle(None)
+    assert "balanced: " in cluster.dmq("cluster", "balance", "--resume", "--wait")
+    wait_for("the share of broker 2", lambda: cluster.replica_count(2) == 3)
+
+    replicas = cluster.partitions("events")[0]["replicas"]
+    rest.post("/api/v1/metadata/reassignments", {"topic": "events", "partition": 0, "replicas": [3 - replicas[0]]}, 200)
+    wait_for("a placement by hand", lambda: cluster.balance()["placedByHandCount"] == 1)
+    assert cluster.balance("--release", "events")["changedCount"] == 1
+
+    assert "broker 2 is cordoned and has no replicas" in cluster.dmq("broker", "drain", "2", "--timeout", "100s")
+    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, True]
+    cluster.dmq("broker", "uncordon", "2")
+    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, False]
+    assert "write --pause" in cluster.dmq("cluster", "balance", "pause", status=2)
+    assert "give one of them" in cluster.dmq("cluster", "balance", "--cancel", "--dry-run", status=2)
+
+
+def test_seeing_the_balancer_needs_describe_and_steering_it_needs_alter(system):
+    users = " ".join(f'user_{name}="secret"' for name in ("admin", "watcher", "stranger"))
+    broker = system.broker(
+        {
+            **AUTHORIZER,
+            "listeners": "CLIENTS://127.0.0.1:0",
+            "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT",
+            "sasl.enabled.mechanisms": "PLAIN",
+            "listener.name.clients.plain.sasl.jaas.config": (
+                f"org.apache.kafka.common.security.plain.PlainLoginModule required {users};"
+            ),
+            "super.users": "User:admin",
+        }
+    )
+
+    def dmq(user, *words):
+        login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", f"sasl.username={user}", "sasl.password=secret"]
+        return system.run(system.dmq, *words, "-b", broker.address, *(word for one in login for word in ("-X", one)))
+
+    assert dmq("admin", "acl", "add", "watcher", "describe", "cluster").status == 0
+    for user, sees, steers in (("stranger", False, False), ("watcher", True, False), ("admin", True, True)):
+        assert (dmq(user, "cluster", "balance").status == 0) == sees
+        assert (dmq(user, "cluster", "balance", "--pause").status == 0) == steers
+        assert http(broker.address, "/api/v1/balance", user=user)[0] == (200 if sees else 403)
+        assert http(broker.address, "/api/v1/balance/cancel", {}, user)[0] == (200 if steers else 403)
+    assert dmq("watcher", "cluster", "health").status == 0
+    assert http(broker.address, "/health/ready")[0] == 200
