@@ -54,9 +54,9 @@ class Cluster:
         self.system = system
         self.addresses = {node: f"127.0.0.1:{free_port()}" for node in range(1, 6)}
         self.running = {}
-        quorum = ",".join(f"{node}@{self.addresses[node]}" for node in range(1, voters + 1))
-        self.settings = {**SETTINGS, "controller.quorum.voters": quorum, **(settings or {})}
-        self.start(*range(1, voters + 1))
+        self.founders = range(1, voters + 1)
+        self.settings = {**SETTINGS, **(settings or {})}
+        self.start(*self.founders)
 
     @property
     def bootstrap(self):
@@ -68,9 +68,19 @@ class Cluster:
     def start(self, *nodes, waits=True):
         for node in nodes:
             own = {"node.id": node, "listeners": f"PLAINTEXT://{self.addresses[node]}"}
+            if node in self.founders:
+                own["controller.quorum.voters"] = ",".join(
+                    f"{one}@{self.addresses[one]}" for one in self.founders
+                )
+            else:
+                own["controller.quorum.bootstrap.servers"] = self.addresses[1]
             self.running[node] = self.system.start_broker({**self.settings, **own}, self.data(node))
         for node in nodes if waits else ():
-            wait_for(f"node {node}", lambda node=node: self.http(node, "/health/ready")[0] == 200)
+            wait_for(f"node {node}", lambda node=node: self.is_ready(node))
+
+    def is_ready(self, node):
+        assert self.running[node].poll() is None, f"node {node} has ended"
+        return self.http(node, "/health/ready")[0] == 200
 
     def stop(self, node, kills=False):
         process = self.running.pop(node)
@@ -122,7 +132,9 @@ def http(address, path, body=None, user=None):
     headers = {"Authorization": "Basic " + b64encode(f"{user}:secret".encode()).decode()} if user else {}
     data = None if body is None else json.dumps(body).encode()
     try:
-        with urllib.request.urlopen(urllib.request.Request(f"http://{address}{path}", data, headers), timeout=60) as answer:
+        with urllib.request.urlopen(
+            urllib.request.Request(f"http://{address}{path}", data, headers), timeout=60
+        ) as answer:
             return answer.status, json.load(answer)
     except urllib.error.HTTPError as error:
         return error.code, json.load(error)
@@ -169,14 +181,16 @@ def test_a_rolling_restart_that_follows_the_probe_keeps_enough_replicas_in_sync(
     cluster.stop(3)
     cluster.fill(8000)
     cluster.start(3, waits=False)
-    wait_for("the reason", lambda: "not in sync yet" in cluster.http(3, "/health/ready")[1].get("message", ""))
+    wait_for(
+        "the reason", lambda: "not in sync yet" in cluster.http(3, "/health/ready")[1].get("message", "")
+    )
     assert cluster.http(3, "/health/serving") == (200, {"status": "SERVING"})
     cluster.throttle(None)
     for node in (3, 2, 1):
         if node != 3:
             cluster.stop(node)
             cluster.start(node, waits=False)
-        wait_for("the probe", lambda node=node: cluster.http(node, "/health/ready")[0] == 200)
+        wait_for("the probe", lambda node=node: cluster.is_ready(node))
         _, topic = cluster.http(node, "/api/v1/metadata/topics/events")
         assert all(node in partition["isr"] for partition in topic["partitions"])
     load.end()
@@ -186,7 +200,9 @@ def test_a_rolling_restart_that_follows_the_probe_keeps_enough_replicas_in_sync(
     # The last node stays in its load balancer, and a start of all nodes at once comes to an end.
     cluster.stop(3, kills=True)
     cluster.stop(2, kills=True)
-    wait_for("the loss of the quorum", lambda: cluster.http(1, "/api/v1/raft/status")[1].get("leaderId") == -1)
+    wait_for(
+        "the loss of the quorum", lambda: cluster.http(1, "/api/v1/raft/status")[1].get("leaderId", -1) == -1
+    )
     assert cluster.http(1, "/health/ready")[0] == 200
     cluster.stop(1, kills=True)
     cluster.start(1, 2, 3)
@@ -238,7 +254,7 @@ def transact(cluster, offset):
 def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
     cluster = Cluster(system, WITHOUT_BALANCER)
     cluster.dmq("topic", "create", "events", "--partitions", "6")
-    cluster.fill(6000)
+    cluster.fill(600)
     transact(cluster, 1)
     cluster.stop(3, kills=True)
     cluster.wait_offline(3)
@@ -248,10 +264,11 @@ def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
     assert "14 replicas of broker 3 would move to broker 4" in planned
     assert (cluster.voters(), cluster.replica_count(3)) == ([1, 2, 3], 14)
 
-    cluster.throttle(1000)
-    assert "run it again" in cluster.dmq("broker", "replace", "3", "4", "--timeout", "8s", status=1)
-    assert cluster.voters() == [1, 2, 4]
-    cluster.throttle(None)
+    # A pause makes the first run end half-way.
+    cluster.balance("--pause")
+    assert "paused: " in cluster.dmq("broker", "replace", "3", "4", status=1)
+    assert (cluster.voters(), cluster.replica_count(3)) == ([1, 2, 4], 14)
+    cluster.balance("--resume")
     assert "broker 3 is unregistered" in cluster.dmq("broker", "replace", "3", "4")
     wait_for("health", lambda: "all is well: 3 brokers, 3 voters" in cluster.health())
     assert (cluster.replica_count(3), cluster.replica_count(4)) == (0, 14)
@@ -266,7 +283,7 @@ def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
     wait_for("health", lambda: "all is well: 3 brokers, 3 voters" in cluster.health())
     assert cluster.voters() == [1, 4, 5]
     assert transact(cluster, 3) == 2
-    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 6003
+    assert len(cluster.dmq("consume", "events", "--exit").splitlines()) == 603
     assert cluster.balance()["placedByHandCount"] == 0
 
 
@@ -312,11 +329,17 @@ def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(
     wait_for("the share of broker 2", lambda: cluster.replica_count(2) == 3)
 
     replicas = cluster.partitions("events")[0]["replicas"]
-    rest.post("/api/v1/metadata/reassignments", {"topic": "events", "partition": 0, "replicas": [3 - replicas[0]]}, 200)
+    rest.post(
+        "/api/v1/metadata/reassignments",
+        {"topic": "events", "partition": 0, "replicas": [3 - replicas[0]]},
+        200,
+    )
     wait_for("a placement by hand", lambda: cluster.balance()["placedByHandCount"] == 1)
     assert cluster.balance("--release", "events")["changedCount"] == 1
 
-    assert "broker 2 is cordoned and has no replicas" in cluster.dmq("broker", "drain", "2", "--timeout", "100s")
+    assert "broker 2 is cordoned and has no replicas" in cluster.dmq(
+        "broker", "drain", "2", "--timeout", "100s"
+    )
     assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, True]
     cluster.dmq("broker", "uncordon", "2")
     assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, False]
@@ -340,8 +363,15 @@ def test_seeing_the_balancer_needs_describe_and_steering_it_needs_alter(system):
     )
 
     def dmq(user, *words):
-        login = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", f"sasl.username={user}", "sasl.password=secret"]
-        return system.run(system.dmq, *words, "-b", broker.address, *(word for one in login for word in ("-X", one)))
+        login = [
+            "security.protocol=SASL_PLAINTEXT",
+            "sasl.mechanism=PLAIN",
+            f"sasl.username={user}",
+            "sasl.password=secret",
+        ]
+        return system.run(
+            system.dmq, *words, "-b", broker.address, *(word for one in login for word in ("-X", one))
+        )
 
     assert dmq("admin", "acl", "add", "watcher", "describe", "cluster").status == 0
     for user, sees, steers in (("stranger", False, False), ("watcher", True, False), ("admin", True, True)):

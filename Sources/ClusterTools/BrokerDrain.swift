@@ -33,6 +33,8 @@ public struct BrokerDrain: Sendable {
     public let preview: BalanceStatus?
     /// Whether the broker runs.
     public let isOnline: Bool
+    /// Other offline brokers with replicas of its partitions. A move ends only when those are in sync too.
+    public let awaitedBrokers: [Int32]
     private let broker: Int32
     private let replacement: Int32?
     private let admin: Admin
@@ -65,6 +67,8 @@ public struct BrokerDrain: Sendable {
         self.admin = admin
         isOnline = registration?.isFenced == false
         wasCordoned = cordoned.contains(broker)
+        let own = topics.flatMap(\.partitions).filter { $0.leader != nil && $0.replicas.contains(broker) }
+        awaitedBrokers = Set(own.flatMap(\.offlineReplicas)).subtracting([broker]).sorted()
         let partitions = Self.partitions(of: topics, moves)
         let plan = DrainPlan(emptying: broker, onto: replacement, partitions, racks: racks)
         let order = BalanceOrder.drain(broker: broker, replacement: replacement)

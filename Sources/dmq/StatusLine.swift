@@ -1,7 +1,7 @@
 import Base
 internal import SystemIO
 
-/// Shows progress on the standard error: one line that changes on a terminal, or a line now and then for logs.
+/// Shows progress on the standard error: one changing line on a terminal, or occasional lines for logs.
 final class StatusLine {
     private static let terminalNanoseconds: UInt64 = 200_000_000
     private static let eraseLine = "\r\u{1B}[K"
@@ -14,7 +14,7 @@ final class StatusLine {
     private var isShown = false
 
     /// - Parameter logSeconds: the time between lines if the standard error is no terminal.
-    init(logSeconds: UInt64 = 10) { logNanoseconds = logSeconds * 1_000_000_000 }
+    init(logSeconds: UInt64 = 10) { logNanoseconds = .nanoseconds(seconds: logSeconds) }
 
     /// Shows a line if it is time for one.
     func show(_ text: @autoclosure () -> String) {

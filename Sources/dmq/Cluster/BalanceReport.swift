@@ -5,8 +5,8 @@ import DMQClient
 import RecordFormat
 internal import TextFormats
 
-/// The status of the balancer for people and as JSON. The first line says whether anything needs attention,
-/// the next ones what does; the tables are for those who want more.
+/// The status of the balancer for people and as JSON. The first line has the state, the next ones the
+/// blockers, and tables with the details follow.
 struct BalanceReport {
     let status: BalanceStatus
     /// The status is a plan that was not started.

@@ -114,8 +114,8 @@ enum BrokerCommand {
         let count = topics.replicaCount(on: id)
         if count > 0 {
             Program.complain(
-                "warning: broker \(id) still has \(counted(count, "replica")), so these partitions lack a copy; "
-                    + "move them with dmq broker drain \(id)")
+                "warning: broker \(id) still has \(counted(count, "replica")), so these partitions lack a "
+                    + "copy; move them with dmq broker drain \(id)")
         }
         if (try? await admin.describeQuorum())?.voters.contains(where: { $0.id == id }) == true {
             Program.complain(

@@ -25,7 +25,7 @@ struct DrainRun {
     func run() async throws -> Bool {
         let drain = try await BrokerDrain(emptying: broker, admin)
         let plan = drain.plan
-        let leftCount = Self.complainAboutStayingPartitions(of: plan)
+        let leftCount = Self.complainAboutStayingPartitions(of: drain)
         let isDryRun = command.flag("dry-run")
         for partition in drain.targets.keys.inOrder() where isDryRun || command.flag("json") {
             try tell(partition, drain.targets[partition] ?? [])
@@ -36,7 +36,8 @@ struct DrainRun {
     }
 
     /// - Returns: the number of partitions that cannot leave the broker.
-    static func complainAboutStayingPartitions(of plan: DrainPlan) -> Int {
+    static func complainAboutStayingPartitions(of drain: BrokerDrain) -> Int {
+        let plan = drain.plan
         func complain(_ reason: String, _ partitions: [TopicPartition]) {
             if !partitions.isEmpty {
                 Program.complain("\(reason) \(shortList(partitions, limit: namedCount))")
@@ -44,6 +45,11 @@ struct DrainRun {
         }
         complain("there is no other broker for", plan.stuck)
         complain("without a leader nothing can be copied of", plan.leaderless)
+        if !drain.awaitedBrokers.isEmpty {
+            Program.complain(
+                "warning: some moves wait for replicas on offline \(brokerList(drain.awaitedBrokers)); "
+                    + "start or drain them too")
+        }
         return plan.stuck.count + plan.leaderless.count
     }
 

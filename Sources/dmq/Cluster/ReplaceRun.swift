@@ -66,7 +66,7 @@ struct ReplaceRun {
         }
         let drain = isBroker ? try await BrokerDrain(emptying: old, onto: new, admin) : nil
         if let drain { try check(drain) }
-        // The vote first: that takes a moment, and the quorum should not be short of a voter during the copies.
+        // The vote first: it takes a moment, and the quorum should not lack a voter during the copies.
         try await replaceVoter(voters)
         guard let drain else { return true }
         try await moveReplicas(drain)
@@ -106,7 +106,7 @@ struct ReplaceRun {
     }
 
     private func check(_ drain: BrokerDrain) throws {
-        let stayingCount = DrainRun.complainAboutStayingPartitions(of: drain.plan)
+        let stayingCount = DrainRun.complainAboutStayingPartitions(of: drain)
         if !drain.plan.leaderless.isEmpty {
             throw CommandFailure(
                 "nothing was changed: replacing broker \(old) could lose the records of partitions without a "
