@@ -40,8 +40,8 @@ public struct BrokerDrain: Sendable {
     private let admin: Admin
     private let wasCordoned: Bool
 
-    /// More than the partitions of one broker.
-    private static let moveLimit = 100_000
+    /// The most that a controller lists.
+    private static let moveLimit = 10_000
 
     /// Plans the moves, and changes nothing.
     /// - Parameter replacement: gets each replica that it does not have yet.
@@ -150,13 +150,20 @@ public struct BrokerDrain: Sendable {
     }
 
     private func progress() async throws(ClientError) -> Progress {
-        let status = preview == nil ? nil : try await admin.describeBalance(moveLimit: 0)
-        // The controller counts the replicas of topics that the user may not see, too.
-        let held = status?.brokers.first { $0.id == broker }?.replicaCount ?? 0
-        let waitingCount = held - plan.stuck.count - plan.leaderless.count
-        if waitingCount > 0 { return Progress(leavingCount: waitingCount, status: status) }
-        let movingCount = try await admin.listReassignments().count { $0.removing.contains(broker) }
-        return Progress(leavingCount: movingCount, status: status)
+        if preview == nil {
+            let count = try await admin.listReassignments().count { $0.removing.contains(broker) }
+            return Progress(leavingCount: count, status: nil)
+        }
+        let status = try await admin.describeBalance(moveLimit: 0)
+        let stayingCount = plan.stuck.count + plan.leaderless.count
+        // The balancer counts topics that the user may not see, too, but a new controller may have no figures
+        // yet. So the topics confirm the end.
+        var count = status.brokers.first { $0.id == broker }?.replicaCount ?? 0
+        if count <= stayingCount {
+            count = try await admin.describeTopics().values.compactMap { try? $0.get() }.replicaCount(
+                on: broker)
+        }
+        return Progress(leavingCount: max(count - stayingCount, 0), status: status)
     }
 }
 

@@ -46,6 +46,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions lack an in-sync replica"
+      - alert: DmqBrokerDemoted
+        expr: max by (job) (dmq_controller_demoted_brokers) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} brokers lead nothing, or less, because they are unreachable, slow or full"
+      - alert: DmqBalancerBlocked
+        expr: max by (job) (dmq_balancer_state{state="blocked"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The balancer cannot move replicas that have to move"
+      - alert: DmqBalancerPaused
+        expr: max by (job) (dmq_balancer_state{state="paused"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The balancer is paused, and would not restore the replicas of a lost broker"
       - alert: DmqDiskAlmostFull
         expr: dmq_log_directory_free_bytes / dmq_log_directory_volume_bytes < 0.1
         for: 5m

@@ -5,7 +5,7 @@ internal import TextFormats
 /// The balancer: its plan, and orders to it. Each route answers with the status.
 enum BalanceEndpoints {
     private static let moves = Parameter.query(
-        "moves", .integer(0...100_000), standard: "100", "the most moves to list")
+        "moves", .integer(0...10_000), standard: "100", "the most moves to list")
 
     private static func flag(_ name: String, _ summary: String) -> Parameter {
         .query(name, .choice(["true", "false"]), standard: "false", summary)

@@ -37,7 +37,8 @@ export function balancePage(view) {
 }
 
 const blockers = (status) => status.blockers.map((blocker) =>
-    note('warning', data(sentence(blocker.message)), data(sentence(blocker.remedy))));
+    note(status.state === 'balanced' ? 'advice' : 'warning', data(sentence(blocker.message)),
+        data(sentence(blocker.remedy))));
 
 function showStatus(element, status) {
     const [kind, words] = states[status.state] ?? ['advice', status.state];

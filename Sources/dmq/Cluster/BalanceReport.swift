@@ -45,13 +45,21 @@ struct BalanceReport {
     }
 
     /// What holds moves up, each with its remedy.
-    static func lines(_ blockers: [BalanceStatus.Blocker]) -> [String] {
-        blockers.map { "held up: \($0.message)" + ($0.remedy.isEmpty ? "" : "; \($0.remedy)") }
+    var blockerLines: [String] {
+        // In a balanced cluster they are only about moves that the operator has chosen to do without.
+        let label = status.state == .balanced ? "note" : "held up"
+        return status.blockers.map { "\(label): \($0.message)" + ($0.remedy.isEmpty ? "" : "; \($0.remedy)") }
+    }
+
+    /// For a line of progress: the first blocker if nothing moves, otherwise `remainder`.
+    var outlook: String {
+        guard status.state != .moving, let blocker = status.blockers.first else { return remainder }
+        return "; \(blocker.message)"
     }
 
     /// The headline, what holds moves up, and what limits them.
     var summary: [String] {
-        var lines = [headline] + Self.lines(status.blockers)
+        var lines = [headline] + blockerLines
         if status.runningCount > 0, let limit = status.throttleBytesPerSecond {
             lines.append("note: to protect producers, each broker receives at most \(Self.rate(limit))")
         }
@@ -126,7 +134,7 @@ struct BalanceReport {
         if status.moves.isEmpty { return }
         try output.write(Array(("\n" + moves.shown).utf8))
         let more = status.moveCount - status.moves.count
-        if more > 0 { try output.line("and \(more) more; --moves \(status.moveCount) lists all") }
+        if more > 0 { try output.line("and \(more) more; --moves N lists more") }
     }
 
     /// The fields of `GET /api/v1/balance`.

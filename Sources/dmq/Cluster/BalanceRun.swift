@@ -17,7 +17,7 @@ struct BalanceRun {
             CommandOption("release", .flag, summary: "let the balancer move partitions placed by hand"),
             CommandOption(
                 "wait", .flag, summary: "end when nothing is left to move, or after a given --timeout"),
-            CommandOption("moves", .integer(0...1_000_000), default: "20", summary: "the most moves to list"),
+            CommandOption("moves", .integer(0...10_000), default: "20", summary: "the most moves to list"),
         ],
         arguments: CommandArguments("TOPIC", count: 0...1000, "for --release [all topics]"),
         examples: [
@@ -75,7 +75,8 @@ struct BalanceRun {
             defer { line.erase() }
             var watch = BalanceWatch(atMost: command.longWait)
             while !Self.isDone(status), watch.pause(after: status) {
-                line.show(BalanceReport(status: status).headline)
+                let report = BalanceReport(status: status)
+                line.show(report.headline + (status.state == .waiting ? report.outlook : ""))
                 status = try await ask(nil, admin)
             }
         }

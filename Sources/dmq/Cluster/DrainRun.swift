@@ -57,7 +57,7 @@ struct DrainRun {
     /// - Returns: whether it would move all of them without an operator.
     static func complainAboutBlockers(of drain: BrokerDrain) -> Bool {
         guard let preview = drain.preview, drain.targets.count < drain.plan.targets.count else { return true }
-        for line in BalanceReport.lines(preview.blockers) { Program.complain(line) }
+        for line in BalanceReport(status: preview).blockerLines { Program.complain(line) }
         return !preview.blockers.contains { blocker in
             blocker.reason == "drain"
                 && Finding.ofBlocker(cause: blocker.cause, reason: blocker.reason, message: "", remedy: "")
@@ -71,11 +71,9 @@ struct DrainRun {
         let line = StatusLine()
         defer { line.erase() }
         let end = try await drain.wait(atMost: limit) { progress in
-            let report = progress.status.map { BalanceReport(status: $0) }
-            let blocker = progress.status.flatMap { $0.runningCount == 0 ? $0.blockers.first : nil }
             line.show(
                 "\(counted(progress.leavingCount, "partition")) left on broker \(broker)"
-                    + (blocker.map { "; \($0.message)" } ?? report?.remainder ?? ""))
+                    + (progress.status.map { BalanceReport(status: $0).outlook } ?? ""))
         }
         if end.leavingCount == 0 { return }
         let left = counted(end.leavingCount, "partition")
