@@ -52,7 +52,7 @@ function showStatus(element, status) {
                 && `at most ${bytesPerSecond(status.throttleBytesPerSecond)} for each broker`],
             ['Time left', duration(status.moveCount > 0 ? status.remainingMs : null)],
             status.placedByHandCount > 0
-                && ['Placed by hand', count(status.placedByHandCount), 'see dmq cluster balance --release'],
+                && ['Placed by hand', count(status.placedByHandCount), 'the balancer leaves them'],
         ]),
         h('h2', 'Brokers, now and after the moves'),
         table([
