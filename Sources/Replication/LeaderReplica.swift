@@ -16,14 +16,14 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// Where this broker's log ended when its leader epoch began.
     public private(set) var leaderEpochStartOffset: Offset
     /// Where it ended when this broker became the leader, which may be several epochs ago.
-    private let electionOffset: Offset
+    let electionOffset: Offset
     /// This broker.
     let nodeID: Int32
     let context: ReplicaContext
     /// All other replicas.
     var followers: [RemoteReplica] = []
     var inSync: InSyncReplicas
-    private var produceWaiters = (written: ProduceWaiters(), committed: ProduceWaiters())
+    var produceWaiters = (written: ProduceWaiters(), committed: ProduceWaiters())
     /// Fetches that wait for the high watermark, and those that wait for written records.
     private var fetchWaiters = (committed: FetchWaiters(), written: FetchWaiters())
     /// Up to where the latter have been told.
@@ -34,9 +34,12 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     var watch = Watch.none
     /// DeleteRecords requests that wait for followers.
     var deletionWaiters = DeletionWaiters()
-    /// Set when the partition is led elsewhere or deleted; nothing is done any more.
+    /// Set when the partition is led elsewhere or deleted, or this broker has stepped down: nothing is done.
     private(set) var endReason: ReplicaError?
+    /// The end is not final.
+    private(set) var hasSteppedDown = false
     private lazy var observer = ObserverRelay(to: self)
+    public var meter = ReplicaMeter()
 
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
@@ -62,6 +65,23 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         updateFollowers()
         beginWatch()
         advanceHighWatermark()
+        setSteppedDown(assignment.hasSteppedDown)
+    }
+
+    /// Continues a leadership that began on another lane.
+    init(log: PartitionLog, _ state: LeadershipState, context: ReplicaContext) {
+        self.log = log
+        self.context = context
+        assignment = state.assignment
+        nodeID = state.nodeID
+        leaderEpochStartOffset = state.leaderEpochStartOffset
+        electionOffset = state.electionOffset
+        followers = state.followers
+        inSync = state.inSync
+        produceWaiters = state.produceWaiters
+        toldEndOffset = log.writtenEndOffset
+        toldStartOffset = log.logStartOffset
+        log.observer = observer
     }
 
     public var partition: TopicPartition { assignment.partition }
@@ -87,7 +107,9 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             assignment.minimumInSyncReplicas = new.minimumInSyncReplicas
             assignment.settings = new.settings
             assignment.isThrottledAsLeader = new.isThrottledAsLeader
+            assignment.barredReplicas = new.barredReplicas
         }
+        setSteppedDown(new.hasSteppedDown)
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
         if isSynced { log.requestSync() }
         if begins {
@@ -111,9 +133,24 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
 
     /// Ends the leadership: requests that wait are told `reason`.
     func end(_ reason: ReplicaError) {
-        guard endReason == nil else { return }
-        endReason = reason
+        guard endReason == nil || hasSteppedDown else { return }
+        hasSteppedDown = false
         log.observer = nil
+        refuseRequests(reason)
+    }
+
+    /// A leader that steps down refuses all requests, but keeps what it knows. It may turn out to lead still,
+    /// and must then go on counting the replicas that it has proposed for the in-sync replicas.
+    private func setSteppedDown(_ isDown: Bool) {
+        if isDown == hasSteppedDown { return }
+        hasSteppedDown = isDown
+        if isDown { return refuseRequests(.notLeader(partition)) }
+        endReason = nil
+        for index in followers.indices { followers[index].restartLag() }
+    }
+
+    private func refuseRequests(_ reason: ReplicaError) {
+        endReason = reason
         failProducers(above: Offset(-1), reason)
         wakeFetches()
         for done in deletionWaiters.removeWaiters(upTo: Offset(.max)) { done(.failure(reason)) }
@@ -150,6 +187,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         } catch {
             throw .log(partition, error)
         }
+        meter.bytesIn &+= batches.byteCount
         let endOffset = result.lastOffset + 1
         switch acks {
         case .none:
@@ -163,6 +201,8 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         }
         return Appended(result: result, isAcknowledged: false)
     }
+
+    public func noteConsumed(byteCount: Int) { meter.bytesOut &+= byteCount }
 
     /// Whether producers wait for the acknowledgement of an append.
     public var hasWaitingAppends: Bool { produceWaiters.written.count + produceWaiters.committed.count > 0 }

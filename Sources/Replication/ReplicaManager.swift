@@ -8,16 +8,16 @@ public import RecordFormat
 /// Time is handed in, as the duration since any start; what is to be sent is handed out (`takeEffects`).
 public final class ReplicaManager {
     public let logs: LogManager
-    private let context: ReplicaContext
+    let context: ReplicaContext
     private let newID: () -> UniqueID
-    private var replicas = PartitionTable<State>()
+    var replicas = PartitionTable<State>()
     /// Where requests found their replicas last, by the lowest bits of the partition's number.
     private var hints = [Int](repeating: 0, count: ReplicaManager.hintCount)
     private static let hintCount = 1 << 11
     /// One for each broker that leads, or has led, partitions that are followed here.
     private var fetchers: [ReplicaFetcher] = []
 
-    private enum State {
+    enum State {
         case leader(LeaderReplica)
         case follower(FollowerReplica)
         /// The log could not be made or opened. Boxed, so that a state is as cheap to copy as a reference.
@@ -33,7 +33,7 @@ public final class ReplicaManager {
     }
 
     /// What could not be done for want of room or descriptors, and is tried again.
-    private var postponed = PartitionTable<(assignment: PartitionAssignment, nodeID: Int32)>()
+    var postponed = PartitionTable<(assignment: PartitionAssignment, nodeID: Int32)>()
 
     /// - Parameters:
     ///   - throttles: shared by the lanes of the broker.
@@ -55,6 +55,16 @@ public final class ReplicaManager {
     }
 
     public var throttles: ReplicationThrottles { context.throttles }
+
+    /// Whether replicas may have `PartitionAssignment.isBalancerCopy`. While none has, fetches need not ask
+    /// for that throttle.
+    public var hasBalancerCopies: Bool {
+        get { context.hasBalancerCopies }
+        set { context.hasBalancerCopies = newValue }
+    }
+
+    /// The bytes that the balancer's copies have fetched since the last call.
+    public func takeCopiedByteCount() -> Int { exchange(&context.copiedByteCount, with: 0) }
 
     public var inSyncChanges: InSyncChanges { context.inSyncChanges }
 
@@ -114,6 +124,7 @@ public final class ReplicaManager {
         }
         let previous = role(of: partition)
         let step = RoleStep(assignedRole(assignment, nodeID), from: previous)
+        let hadSteppedDown = hasSteppedDown(from: partition)
         do throws(ReplicaError) {
             try carryOut(step, assignment, nodeID)
             postponed[partition] = nil
@@ -124,8 +135,17 @@ public final class ReplicaManager {
         var coordinators = step.coordinators
         if current == .offline { coordinators = previous == .leader || restarts ? .stop : .none }
         if current != .offline && restarts { coordinators = coordinators == .start ? .restart : .stop }
+        if hasSteppedDown(from: partition) {
+            coordinators = .stop
+        } else if hadSteppedDown && coordinators == .confirm {
+            coordinators = .start
+        }
         return RoleChange(
             partition: partition, previous: previous, current: current, coordinators: coordinators)
+    }
+
+    private func hasSteppedDown(from partition: TopicPartition) -> Bool {
+        if case .leader(let leader) = replicas[partition] { leader.hasSteppedDown } else { false }
     }
 
     private func topicID(of partition: TopicPartition) -> TopicID? {
@@ -298,6 +318,7 @@ public final class ReplicaManager {
             if let failure = leader.log.directory.failure {
                 throw .offline(partition, reason: "\(failure)")
             }
+            if leader.hasSteppedDown { throw .notLeader(partition) }
             try leader.checkEpoch(leaderEpoch)
             return leader
         case .follower: throw .notLeader(partition)

@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
@@ -23,9 +24,13 @@ enum ControllerRoute {
 /// | `LocalQuorumMember` | takes part in the metadata quorum |
 /// | `MetadataFeed` | hands committed metadata to the lanes |
 /// | `BrokerMembership` | registers this broker and sends its heartbeats |
+/// | `PeerWatch` | finds brokers that do not answer, and whether this one is cut off |
+/// | `BrokerDemotions` | keeps leaderships away from faulty brokers, while this node is the active controller |
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
 /// | `DelegationTokenUpkeep` | removes expired delegation tokens, while this node is the active controller |
+/// | `Balancer` | moves replicas and leaders to heal and balance, while this node is the active controller |
+/// | `LoadReporter` | reports the load of this broker's replicas to the balancer |
 /// | `DirectoryReporter` | reports in which log directories this node's replicas lie |
 final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
@@ -35,17 +40,25 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     let feed: MetadataFeed
     private let mutations: MutationQuotas
     private(set) lazy var fencing = BrokerFencing(core, quorumMember)
+    private lazy var demoter = BrokerDemotions(core, quorumMember)
+    private lazy var peerWatch = PeerWatch(core, self)
     private(set) lazy var upkeep = PartitionUpkeep(core, quorumMember)
     private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
-    /// Writes snapshots, so that the lane does not wait for the disk.
+    private(set) lazy var loads = LoadReporter(core, self)
+    /// Nil unless this node is the active controller.
+    private(set) var balancer: Balancer?
+    var balancerCounts = BalancerCounts()
+    /// Writes snapshots and makes plans, so that the lane waits for neither.
     private let workers: BlockingWork
     private var lastLeaderID: Int32?
 
     var controller: Controller { quorumMember.controller }
     var image: MetadataImage { controller.image }
     var committedOffset: Offset { controller.committedOffset }
+    /// The brokers that are demoted, also while they are on probation. Every node knows them.
+    var demotions: [Int32: [Demotion]] { image.demotions }
 
     /// Opens the metadata log.
     /// - Parameter endpoints: where the other members of the quorum reach this node.
@@ -100,7 +113,9 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         updateQuorumState()
         checkMinimumInSync()
         tokenUpkeep.begin()
+        if controller.isActive { beginBalancing() }
         if image.brokers.sorted.contains(where: { $0.id != core.nodeID }) { meetOthers() }
+        if !quorumMember.isAlone { peerWatch.begin() }
     }
 
     /// Another node is known or expected: from now on this one sends heartbeats and watches those of others.
@@ -110,6 +125,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         quorumMember.isAlone = false
         quorumMember.updateTimer()
         membership.continueWithOthers()
+        peerWatch.begin()
         if controller.isActive { beginToLead() }
     }
 
@@ -117,16 +133,28 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func beginToLead() {
         fencing.begin()
         upkeep.begin()
+        beginBalancing()
+    }
+
+    /// A single node balances too: its lanes and log directories.
+    private func beginBalancing() {
+        if balancer == nil { balancer = Balancer(core, self, workers: workers) }
     }
 
     private func endLeading() {
         fencing.end()
+        demoter.end()
         upkeep.end()
         tokenUpkeep.end()
+        let ended = balancer
+        balancer = nil
+        ended?.end()
     }
 
     func stop() {
         membership.end()
+        loads.end()
+        peerWatch.end()
         endLeading()
         feed.stop()
         quorumMember.stop()
@@ -164,6 +192,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         if let last = lastLeaderID, last != leaderID { abandon(last) }
         lastLeaderID = leaderID
         membership.controllerFound()
+        loads.controllerFound()
     }
 
     /// Requests to the previous leader are sent again to the new one, without waiting for a process that may
@@ -171,7 +200,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func abandon(_ leader: Int32) {
         core.lane.schedule(afterMilliseconds: Self.abandonMilliseconds) { [weak self] in
             guard let self, controller.leaderID != leader else { return }
-            core.peers.abandon(leader, [.commands, .membership], "node \(leader) leads no more")
+            core.peers.abandon(
+                leader, [.commands, .membership, .loadReports], "node \(leader) leads no more")
         }
     }
 
@@ -233,6 +263,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         } completion: { [self] result in
             guard case .success(let outcome) = result else { return completion(result) }
             fencing.noteHeartbeat(of: heartbeat.brokerID)
+            demoter.note(heartbeat.faults, of: heartbeat.brokerID)
             guard outcome.mayShutDown else { return completion(result) }
             controller.submit(FenceBroker(brokerID: heartbeat.brokerID)) { _ in completion(result) }
         }
@@ -252,6 +283,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         feed.publish(update)
         // A broker that has yet to start was registered on its behalf.
         if quorumMember.isAlone, controller.image.brokers.count > 1 { meetOthers() }
+        balancer?.metadataChanged(update.delta)
         metadataMoved()
     }
 

@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
@@ -21,7 +22,11 @@ final class BrokerLane: @unchecked Sendable {
     let core: LaneCore
     let index: Int
     unowned let siblings: BrokerLanes
-    let placement: PartitionPlacement
+    /// Where this lane sends the work for a partition.
+    var placement: PartitionPlacement
+    /// The partitions that are moving to other lanes; see BrokerLane+Moving.swift.
+    var outgoing: [TopicPartition: LaneMove] = [:]
+    var incoming = IncomingPartitions()
     let logLane: LogLane
     let controller: ControllerAccess
     /// Nil without an authorizer: every caller may do everything.
@@ -56,6 +61,8 @@ final class BrokerLane: @unchecked Sendable {
     private var wokenFetches = Backlog<FetchOperation>()
     /// Fetches of followers that wait although time is up.
     var idleFetches: [FetchOperation] = []
+    /// The demotions that the replicas know of, by node ID.
+    private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
 
     /// What a node has once and its lanes share.
     struct Shared {
@@ -71,7 +78,7 @@ final class BrokerLane: @unchecked Sendable {
         self.core = core
         self.logLane = logLane
         self.siblings = siblings
-        placement = siblings.placement
+        placement = siblings.startPlacement
         index = core.lane.index
         controller = shared.controller
         accessPolicy = shared.accessPolicy
@@ -98,6 +105,7 @@ final class BrokerLane: @unchecked Sendable {
             awaitDisk(.logFiles(of: directory.path), work) { _ in then() }
         }
         mover.moved = { [unowned self] in reportDirectory(of: $0) }
+        mover.isLeavingLane = { [unowned self] in outgoing[$0]?.isCommitted == true }
         // Clients may ask any lane for leaders.
         messenger.leaderLost = { [unowned siblings] id in
             for lane in siblings.all { lane.perform { $0.core.lostBrokers.noteLost(id) } }
@@ -155,6 +163,7 @@ final class BrokerLane: @unchecked Sendable {
     /// Refuses requests that wait for replicas, and drops them: they hold the lane.
     func endReplicas() {
         core.replicas.close()
+        incoming = IncomingPartitions()
         fetchSessions.removeAll()
         core.coldReads.end()
         coldFetches.removeAll()
@@ -190,6 +199,7 @@ final class BrokerLane: @unchecked Sendable {
         updateBrokers()
         for service in services { service.begin() }
         for topic in image.topics.all { applyAll(topic) }
+        followDemotions()
         hasBegun = true
     }
 
@@ -198,7 +208,18 @@ final class BrokerLane: @unchecked Sendable {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
         case .image(let image, let offset): follow(core.replaceMetadata(image, upTo: offset))
         case .quorum(let state): core.quorum = state
+        case .peers(let view): follow(view)
         }
+    }
+
+    private func follow(_ view: PeerView) {
+        let before = core.peerView
+        core.peerView = view
+        // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
+        for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
+            core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
+        }
+        if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions { applyLed() }
     }
 
     private func updateSettings() {
@@ -237,14 +258,32 @@ final class BrokerLane: @unchecked Sendable {
         for resource in resources where resource.type == .topic {
             if let topic = metadata.topics[resource.name] { applyAll(topic) }
         }
-        if !delta.changedBrokers.isEmpty { core.lostBrokers.brokersChanged(metadata.brokers) }
+        if !delta.changedBrokers.isEmpty {
+            core.lostBrokers.brokersChanged(metadata.brokers)
+            followDemotions()
+        }
         for service in services { service.metadataChanged(delta) }
     }
 
     // MARK: Partitions
 
-    private func owns(_ partition: TopicPartition) -> Bool {
-        siblings.placement.lane(of: partition) == index
+    /// The lane to which this one sends the work for a partition.
+    func owner(of partition: TopicPartition) -> BrokerLane { siblings.all[placement.lane(of: partition)] }
+
+    /// Whether this lane keeps the partition's replica, if the broker has one. During a move that is the old
+    /// lane until it hands the replica over.
+    func owns(_ partition: TopicPartition) -> Bool {
+        if outgoing[partition] != nil { return true }
+        return placement.lane(of: partition) == index && !incoming.contains(partition)
+    }
+
+    /// Has a replica that comes from another lane follow this lane's metadata.
+    func applyMetadata(to partition: TopicPartition) {
+        guard core.knows(partition), let topic = core.metadata.topics[partition.topic] else {
+            return applyRoleChange(core.replicas.remove(partition))
+        }
+        var settings: ReplicaSettings?
+        apply(topic, partition.partition, &settings)
     }
 
     private func remove(_ topic: String, _ partitionCount: Int) {
@@ -257,6 +296,24 @@ final class BrokerLane: @unchecked Sendable {
     private func applyAll(_ topic: TopicImage) {
         var settings: ReplicaSettings?
         for number in topic.partitions.indices { apply(topic, Int32(number), &settings) }
+    }
+
+    /// Updates the partitions that this broker leads, although their own metadata are the same.
+    private func applyLed() {
+        for topic in core.metadata.topics.all {
+            var settings: ReplicaSettings?
+            for number in topic.partitions.indices where topic.partitions[number].leader == core.nodeID {
+                apply(topic, Int32(number), &settings)
+            }
+        }
+    }
+
+    private func followDemotions() {
+        let demoted = core.metadata.brokers.sorted.filter { !$0.standing.entries.isEmpty }
+        let current = Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries) })
+        if current == demotions { return }
+        demotions = current
+        applyLed()
     }
 
     /// Has the replica of a partition, if this broker has or had one, follow the metadata.
@@ -284,7 +341,13 @@ final class BrokerLane: @unchecked Sendable {
             inSyncReplicas: image.inSyncReplicas, minimumInSyncReplicas: minimum, settings: settings.log)
         assignment.isThrottledAsLeader = settings.throttledLeaders.has(number, core.nodeID)
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
+        assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = topicNumber
+        assignment.hasSteppedDown = core.hasSteppedDown(from: image)
+        if image.leader == core.nodeID, core.peerView.honorsDemotions {
+            assignment.barredReplicas = core.metadata.barredReplicas(
+                of: image, minimum: assignment.neededInSyncReplicas)
+        }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
         logEnds.note(partition, image)
