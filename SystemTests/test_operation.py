@@ -307,18 +307,19 @@ def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(s
 @pytest.mark.seconds(20)
 def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(system):
     cluster = Cluster(system, voters=1)
+    cluster.start(2)
     cluster.dmq("topic", "create", "events", "--partitions", "6", "--replicas", "1")
     cluster.fill(18_000)
     cluster.throttle(1000)
     assert cluster.dmq("cluster", "balance", "--pause").startswith("paused: ")
-    cluster.start(2)
+    cluster.start(3)
     rest = Client(cluster.addresses[2])
     plan = wait_for("a plan", lambda: (status := cluster.balance("--dry-run"))["remainingBytes"] and status)
-    assert {(move["source"], move["target"]) for move in plan["moves"]} == {(1, 2)}
+    assert {move["target"] for move in plan["moves"]} == {3}
     assert rest.post("/api/v1/balance/start?dryRun=true", None, 200)["moves"] == plan["moves"]
     assert rest.get("/api/v1/balance").keys() == plan.keys()
     assert "paused: " in cluster.dmq("cluster", "balance", "--wait", status=1)
-    assert cluster.replica_count(2) == 0
+    assert cluster.replica_count(3) == 0
 
     assert rest.post("/api/v1/balance/resume", None, 200)["state"] != "paused"
     wait_for("a copy", lambda: "running" in cluster.dmq("cluster", "balance"))
@@ -326,12 +327,12 @@ def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(
     wait_for("the end of the copies", lambda: rest.get("/api/v1/balance")["runningCount"] == 0)
     cluster.throttle(None)
     assert "balanced: " in cluster.dmq("cluster", "balance", "--resume", "--wait")
-    wait_for("the share of broker 2", lambda: cluster.replica_count(2) == 3)
+    wait_for("the share of broker 3", lambda: cluster.replica_count(3) == 2)
 
     replicas = cluster.partitions("events")[0]["replicas"]
     rest.post(
         "/api/v1/metadata/reassignments",
-        {"topic": "events", "partition": 0, "replicas": [3 - replicas[0]]},
+        {"topic": "events", "partition": 0, "replicas": [replicas[0] % 3 + 1]},
         200,
     )
     wait_for("a placement by hand", lambda: cluster.balance()["placedByHandCount"] == 1)
@@ -340,9 +341,9 @@ def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(
     assert "broker 2 is cordoned and has no replicas" in cluster.dmq(
         "broker", "drain", "2", "--timeout", "100s"
     )
-    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, True]
+    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, True, False]
     cluster.dmq("broker", "uncordon", "2")
-    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False, False]
+    assert [broker["isDraining"] for broker in cluster.balance()["brokers"]] == [False] * 3
     assert "write --pause" in cluster.dmq("cluster", "balance", "pause", status=2)
     assert "give one of them" in cluster.dmq("cluster", "balance", "--cancel", "--dry-run", status=2)
 
