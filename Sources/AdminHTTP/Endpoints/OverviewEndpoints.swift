@@ -164,6 +164,21 @@ enum OverviewEndpoints {
         }
     }
 
+    /// Nil without a controller that has a balancer. Another broker is asked directly: a forwarded request
+    /// would be repeated for seconds if the controller runs an earlier release.
+    private static func balance(
+        _ call: Call, leader: Int32, _ registered: [Int32]
+    ) throws(RequestRefusal) -> BalanceResponse? {
+        if leader < 0 { return nil }
+        let request = BalanceRequest(maxMoves: 0)
+        let own = try call.node().configuration.nodeID
+        if leader == own || !registered.contains(leader) { return try? BalanceEndpoints.ask(request, call) }
+        let others = try call.askOthers(version: 0) { broker -> BalanceRequest? in
+            broker == leader ? request : nil
+        }
+        return others.answers.first?.response
+    }
+
     private static func findings(
         _ call: Call, _ registered: [Int32], _ quorum: RaftEndpoints.Quorum
     ) throws(RequestRefusal) -> [Finding] {
@@ -171,10 +186,7 @@ enum OverviewEndpoints {
         let visible = try call.describable(topics: survey.leaderless.map(\.partition.topic))
         var found: [Finding?] = survey.findings { visible.contains($0) }
         found.append(Finding.ofVoters(count: quorum.currentVoters.count))
-        // A controller of an earlier release has no balancer.
-        var request = BalanceRequest()
-        request.maxMoves = 0
-        if quorum.leaderID >= 0, let status = try? BalanceEndpoints.ask(request, call) {
+        if let status = try balance(call, leader: quorum.leaderID, registered) {
             for broker in status.brokers where registered.contains(broker.brokerID) {
                 found.append(
                     Finding.ofBroker(
