@@ -37,6 +37,10 @@ struct ClusterProblems {
             add(
                 "Controller \(id) does not follow the metadata log.",
                 "Start it, or look at its log. The cluster needs a majority of its controllers.")
+        case .otherDisk(let id):
+            add(
+                "Controller \(id) has a new disk, or two nodes have its ID.",
+                "Replace no other disk until it votes again. If that takes long, look at its log.")
         case .bareMajority:
             add(
                 "After the loss of another controller there is no majority.",

@@ -50,6 +50,11 @@ public struct ConfigurationsImage: Equatable, Sendable {
     /// The resources that have settings, in no particular order.
     public var resources: some Collection<ConfigurationResource> & Sendable { values.keys }
 
+    /// The values of a resource whose type is none of Kafka's.
+    func foreignValues(ofType type: Int8, named name: String) -> [String: String] {
+        foreign[ForeignResource(type: type, name: name)] ?? [:]
+    }
+
     /// Sets or removes one setting.
     /// - Returns: the changed resource; nil if this release does not know its type.
     mutating func set(_ record: ConfigRecord) -> ConfigurationResource? {

@@ -5,6 +5,8 @@ public enum QuorumProblem: Sendable, Equatable {
     case noLeader
     /// The voter with this node ID has stopped fetching from the leader.
     case silentVoter(Int32)
+    /// A node with this voter's ID runs on another disk than the voter's, and so does not vote.
+    case otherDisk(Int32)
     case noMajority
     /// Voters are missing, and the loss of another one would end the majority.
     case bareMajority
@@ -16,16 +18,20 @@ public enum QuorumProblem: Sendable, Equatable {
     /// - Parameters:
     ///   - leader: nil if there is none.
     ///   - voters: `lastFetch` is nil or negative if the voter has not fetched from this leader yet.
+    ///   - observers: likewise.
     public static func all(
-        leader: Int32?, voters: [(id: Int32, lastFetch: Int64?)], now: Int64
+        leader: Int32?, voters: [(id: Int32, lastFetch: Int64?)],
+        observers: [(id: Int32, lastFetch: Int64?)] = [], now: Int64
     ) -> [QuorumProblem] {
         guard let leader else { return [.noLeader] }
-        let silent = voters.filter { id, lastFetch in
-            if id == leader { return false }
+        func isSilent(_ lastFetch: Int64?) -> Bool {
             guard let lastFetch, lastFetch >= 0 else { return true }
             return now.subtractingSaturated(lastFetch) > silenceMilliseconds
         }
-        var problems = silent.map { QuorumProblem.silentVoter($0.id) }
+        let silent = voters.filter { $0.id != leader && isSilent($0.lastFetch) }
+        let following = Set(observers.filter { !isSilent($0.lastFetch) }.map { $0.id })
+        var problems = voters.filter { following.contains($0.id) }.map { QuorumProblem.otherDisk($0.id) }
+        problems += silent.filter { !following.contains($0.id) }.map { QuorumProblem.silentVoter($0.id) }
         let (followingCount, majority) = (voters.count - silent.count, voters.count / 2 + 1)
         if followingCount < majority {
             problems.append(.noMajority)
@@ -39,7 +45,7 @@ public enum QuorumProblem: Sendable, Equatable {
     public var isSevere: Bool {
         switch self {
         case .noLeader, .noMajority: true
-        case .silentVoter, .bareMajority: false
+        case .silentVoter, .otherDisk, .bareMajority: false
         }
     }
 }

@@ -21,6 +21,8 @@ public struct LinkConfiguration: Sendable {
     public var login: SaslLogin?
     /// For listeners with TLS; nil for plain text.
     public var tls: TLSKeys?
+    /// For connections between nodes: their cluster. Each connection then checks which node has answered.
+    public var clusterID: String?
 
     public init(clientID: String) { self.clientID = clientID }
 

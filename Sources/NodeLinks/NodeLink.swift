@@ -46,7 +46,7 @@ public final class NodeLink: RPCChannelDelegate {
     var isRenewingSession = false
     /// The renewal has not sent anything yet, because responses are outstanding.
     var isRenewalWaiting = false
-    /// The last login was refused, and the log says so.
+    /// The last login was refused or reached the wrong node, and the log says so.
     private var hasLoggedRefusal = false
     /// Called when the connection is lost, and when an attempt fails.
     public var lost: (LinkError) -> Void = { _ in }
@@ -263,7 +263,10 @@ public final class NodeLink: RPCChannelDelegate {
     /// Sends ApiVersions. A broker that does not support this version of the request responds in version 0
     /// with the versions that it supports.
     private func negotiate(version: Int16) {
-        let request = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
+        var request = APIVersionsRequest(clientSoftwareName: "dmq", clientSoftwareVersion: Release.version)
+        if version >= 3 {
+            request.unknownTaggedFields = NodeIdentity.question(clusterID: configuration.clusterID)
+        }
         let exchange = VersionExchange(request, milliseconds: configuration.requestMilliseconds)
         exchange.completion = { [weak self] result in
             guard let self, state == .opening else { return }
@@ -281,6 +284,7 @@ public final class NodeLink: RPCChannelDelegate {
             return negotiate(version: min(own?.maxVersion ?? 0, version - 1))
         }
         if response.errorCode != .none { return drop("ApiVersions failed with \(response.errorCode.name)") }
+        if let reason = NodeIdentity.mismatch(response, expecting: nodeID) { return leaveWrongNode(reason) }
         // ApiVersions does not list dmq's own API. Other brokers close the connection when it is used.
         versions = [APIKey.coordinate.rawValue: 0...0]
         for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
@@ -341,6 +345,17 @@ public final class NodeLink: RPCChannelDelegate {
 
     /// Closes the connection. Requests in flight fail, waiting requests wait for the next connection.
     func drop(_ reason: String) { drop(reason, nil) }
+
+    /// Closes a connection that has reached another node. The next one goes to the name's next address, or
+    /// resolves the name again.
+    public func leaveWrongNode(_ reason: String) {
+        if !hasLoggedRefusal {
+            hasLoggedRefusal = true
+            configuration.log.log(
+                .warn, "wrong node at an address", [LogField("node", name), LogField("reason", reason)])
+        }
+        drop(reason)
+    }
 
     /// The node has refused the credentials.
     func refuseLogin(_ error: LinkError) { refuseConnection(error, event: "authentication failed") }

@@ -15,6 +15,8 @@ public struct ReplicaStatus: Hashable, Sendable {
 public struct QuorumDescription: Hashable, Sendable {
     public var leaderID: Int32
     public var epoch: RaftEpoch
+    /// When the leader was elected.
+    public var since: Duration
     public var highWatermark: RaftOffset
     public var voters: [ReplicaStatus]
     /// The replicas that fetch but do not vote, sorted by node ID.
@@ -39,7 +41,7 @@ extension RaftNode {
             .map { status($0.key, $0.value) }
             .sorted { ($0.key.id, $0.key.description) < ($1.key.id, $1.key.description) }
         return QuorumDescription(
-            leaderID: replica.id, epoch: promise.epoch, highWatermark: highWatermark,
+            leaderID: replica.id, epoch: promise.epoch, since: leadership.since, highWatermark: highWatermark,
             voters: quorum.voters.map { status($0.key, leadership.progress(of: $0)) }, observers: observers)
     }
 }

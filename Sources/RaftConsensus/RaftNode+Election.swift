@@ -23,7 +23,8 @@ extension RaftNode {
         if request.epoch < promise.epoch { return reply(&self, granted: false, .fencedLeaderEpoch) }
         if request.epoch > promise.epoch { becomeUnattached(epoch: request.epoch) }
         let isUpToDate =
-            request.logEnd.isAtLeastAsUpToDate(as: log.end) || ignores(.upToDateCandidate)
+            request.logEnd.isAtLeastAsUpToDate(as: log.end) && !isObsolete(request.logEnd, in: request.epoch)
+            || ignores(.upToDateCandidate)
         if request.isPreVote { return reply(&self, granted: isUpToDate && wouldVote) }
         let grants = isUpToDate && canVote(for: request.candidate)
         if grants {
@@ -65,6 +66,8 @@ extension RaftNode {
             log.voters.quorum.voter(message.sender) != nil,
             (role == .prospective) == answer.isPreVote
         else { return }
+        // A voter that refuses an empty log has records or a leader, so the cluster is not a new one.
+        if role == .prospective, isFounding, !answer.isGranted { return loseProspects() }
         if answer.isGranted {
             ballot.granted.insert(message.sender)
             ballot.refused.remove(message.sender)
@@ -80,6 +83,7 @@ extension RaftNode {
         let wasBlocked = self.ballot.map { log.voters.quorum.isBlocked(by: $0.refused) } ?? false
         self.ballot = ballot
         if log.voters.quorum.isMajority(ballot.granted) {
+            if awaitsAllVoters(ballot) { return }
             if role == .prospective { becomeCandidate() } else { becomeLeader() }
         } else if log.voters.quorum.isBlocked(by: ballot.refused), !wasBlocked {
             if role == .prospective {

@@ -23,7 +23,8 @@ extension RaftNode {
     /// is dropped.
     /// - Returns: true if the message was rejected and must not be processed.
     mutating func refusesEpoch(of message: RaftMessage) -> Bool {
-        let highest = max(promise.epoch, promise.epoch.reach)
+        let isNear = promise.epoch.isNearRecovery(of: log.end.epoch) && promise.epoch < .last
+        let highest = max(promise.epoch, isNear ? promise.epoch.next : promise.epoch.reach)
         let highestInResponses = max(highest, .highestLearned)
         let refusal = header(.unknownLeaderEpoch)
         let body: RaftMessage.Body

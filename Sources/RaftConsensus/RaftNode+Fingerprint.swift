@@ -17,6 +17,7 @@
         hasher.combine(hasHeardFromLeader)
         hasher.combine(doubtsLeader)
         hasher.combine(leaderLoss)
+        hasher.combine(committedElsewhere)
         hasher.combine(download)
         hasher.combine(fetching.inFlight == nil)
         hasher.combine(fetching.needsPromptAnswer)

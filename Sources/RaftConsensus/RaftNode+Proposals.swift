@@ -79,7 +79,13 @@ extension RaftNode {
             throw .changeInProgress(voters.offset)
         }
         let quorum = try Self.quorum(voters.quorum, after: change)
-        if case .add(let voter) = change { try requireCaughtUp(voter.key, leadership) }
+        if case .add(let voter) = change {
+            try requireCaughtUp(voter.key, leadership)
+            // The node's earlier disks would be listed as observers for minutes.
+            self.leadership?.progress = leadership.progress.filter {
+                $0.key.id != voter.key.id || $0.key == voter.key
+            }
+        }
         return append(recordCount: 1, .voters, voters: quorum)
     }
 

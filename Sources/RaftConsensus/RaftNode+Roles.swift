@@ -54,23 +54,24 @@ extension RaftNode {
     /// working leader is not disrupted.
     mutating func becomeProspective() {
         leaveRole()
-        ballot = Ballot(granted: [replica.id])
+        ballot = Ballot(granted: ownVote)
         electionDeadline = now + electionDelay()
         become(.prospective)
         askForVotes(isPreVote: true)
-        if log.voters.quorum.isMajority([replica.id]) { becomeCandidate() }
+        if log.voters.quorum.isMajority(ownVote) { becomeCandidate() }
     }
 
     /// Starts an election: increments the epoch, votes for this node and requests the other votes.
     mutating func becomeCandidate() {
+        if isObsolete(log.end, in: promise.epoch) { return becomeUnattached() }
         if promise.epoch >= .last { return halt(.noEpochLeft(promise.epoch)) }
         leaveRole()
         promise(QuorumPromise(epoch: promise.epoch.next, voted: replica))
-        ballot = Ballot(granted: [replica.id])
+        ballot = Ballot(granted: ownVote)
         electionDeadline = now + electionDelay()
         become(.candidate)
         askForVotes(isPreVote: false)
-        if log.voters.quorum.isMajority([replica.id]) { becomeLeader() }
+        if log.voters.quorum.isMajority(ownVote) { becomeLeader() }
     }
 
     mutating func becomeLeader() {

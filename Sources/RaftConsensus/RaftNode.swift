@@ -35,6 +35,8 @@ public struct RaftNode: Sendable {
     var doubtsLeader = false
     /// Set while the leader of this epoch refuses connections; nil again when it answers.
     var leaderLoss: LeaderLoss?
+    /// The highest offset that other nodes have shown to be committed while voters had no directory IDs.
+    var committedElsewhere: RaftOffset = 0
     /// When the election or fetch time-out of the current role expires. Not used by leaders.
     var electionDeadline: Duration
     var fetching: FetchAttempt
@@ -94,9 +96,7 @@ public struct RaftNode: Sendable {
             electionDeadline = now + electionDelay()
         }
         // The only voter starts its election at once: there can be no other leader to wait for.
-        if log.voters.quorum.contains(replica), log.voters.quorum.isMajority([replica.id]) {
-            electionDeadline = now
-        }
+        if log.voters.quorum.isMajority(ownVote) { electionDeadline = now }
         requestIfDue()
     }
 
@@ -106,7 +106,10 @@ public struct RaftNode: Sendable {
     /// Whether this node may start an election. A voter may. So may a node that was removed from the voter
     /// set, until it knows that the removal is committed. The reason is that it may be the only node with the
     /// removal record, and then no other node can be elected (Ongaro's thesis, section 4.2.2).
-    var mayStand: Bool { log.quorums(notBelow: highWatermark).contains { $0.contains(replica) } }
+    var mayStand: Bool {
+        !isObsolete(log.end, in: promise.epoch)
+            && log.quorums(notBelow: highWatermark).contains { $0.contains(replica) }
+    }
 
     /// Whether this node is the leader and has committed a record of its own epoch, which also commits all
     /// records of earlier epochs.
@@ -155,6 +158,7 @@ public struct RaftNode: Sendable {
         if fault != nil || message.receiver != replica.id || message.sender == replica.id { return }
         pass(to: now)
         if effects.isFull || refusesEpoch(of: message) { return }
+        noteHistory(in: message.body)
         switch message.body {
         case .vote(let request): handle(request, message)
         case .voteAnswer(let answer): handle(answer, message)
@@ -219,7 +223,10 @@ public struct RaftNode: Sendable {
         switch role {
         case .unattached, .resigned, .follower:
             if mayStand { becomeProspective() } else { becomeUnattached() }
-        case .prospective: loseProspects()
+        case .prospective:
+            // The pre-vote for a new cluster has waited in vain for the remaining voters.
+            let hasMajority = ballot.map { log.voters.quorum.isMajority($0.granted) } ?? false
+            if hasMajority { becomeCandidate() } else { loseProspects() }
         case .candidate: becomeProspective()
         case .leader: invariantFailed("a leader has no election time-out")
         }

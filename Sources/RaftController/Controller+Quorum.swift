@@ -43,9 +43,9 @@ extension Controller {
     /// Whether this node is the only voter, so that no other node can become the active controller.
     public var isOnlyVoter: Bool { quorum.isOnlyVoter }
 
-    /// The address at which a voter accepts quorum requests; nil if the node is no voter or has no known one.
-    public func endpoint(ofVoter id: Int32) -> KRaftVoter.Endpoint? {
-        endpoint.address(ofVoter: id).map {
+    /// The addresses at which a voter may accept quorum requests, the most likely first.
+    public func endpoints(ofVoter id: Int32) -> [KRaftVoter.Endpoint] {
+        endpoint.addresses(ofVoter: id).map {
             KRaftVoter.Endpoint(name: $0.name, host: $0.host, port: $0.port)
         }
     }

@@ -33,6 +33,7 @@ extension Controller {
                 CommandRefusal(.throttlingQuotaExceeded, "too many changes of the voters are under way"))
         }
         if case .update(let voter) = change, !isActive { endpoint.note(Voter(voter)) }
+        if isActive, let refusal = newDisks.intercept(change) { return completion(refusal) }
         let request = VoterRequest(
             change, of: self, milliseconds: milliseconds, waitsForCommit: waitsForCommit, completion)
         voterRequests.append(request)
@@ -41,14 +42,16 @@ extension Controller {
 
     /// When `tickVoters` must run next, in nanoseconds of the monotonic clock; nil if nothing is pending.
     var nextVoterDeadline: UInt64? {
-        if voterRequests.isEmpty { return ownEntry.due }
+        let own = ownEntry.due ?? newDisks.due
+        if voterRequests.isEmpty { return own }
         let due = voterRequests.lazy.filter { !$0.isDone }.map(\.due).min()
-        return due.map { min($0, ownEntry.due ?? $0) } ?? ownEntry.due
+        return due.map { min($0, own ?? $0) } ?? own
     }
 
     func tickVoters() {
         let now = timeSource.monotonicNanoseconds()
         tellOwnEntry(now: now)
+        newDisks.tick(now: now)
         if voterRequests.isEmpty { return }
         for request in voterRequests { request.tick(now: now) }
         voterRequests.removeAll(where: \.isDone)

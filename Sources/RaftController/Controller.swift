@@ -21,7 +21,7 @@ public final class Controller {
     /// The offset after the last record that is in `image`.
     public var committedOffset: Offset { committed.endOffset }
     /// The metadata including appended but uncommitted records. Commands are decided against it.
-    private var pendingImage = MetadataImage()
+    private(set) var pendingImage = MetadataImage()
     private(set) var committed = LoadedMetadata()
     private var pending: [Pending] = []
     let quorum: QuorumDriver
@@ -37,6 +37,7 @@ public final class Controller {
     /// The voter changes in progress.
     var voterRequests: [VoterRequest] = []
     var ownEntry = OwnVoterEntry()
+    private(set) lazy var newDisks = NewDisks(self)
     private(set) lazy var sessions = SessionKeeper(self, timeSource: timeSource)
     /// The highest commit offset that Raft has reported. It is ahead of `committedOffset` while records are
     /// being delivered to observers.
@@ -84,7 +85,7 @@ public final class Controller {
                 : configuration.endpoints.map { VoterEndpoint($0) })
         quorum = QuorumDriver(
             log: log,
-            member: QuorumDriver.Member(
+            member: QuorumMember(
                 replica: replica,
                 configuredVoters: voters.voters.isEmpty && configuration.bootstrapNodes.isEmpty
                     ? Quorum([own]) : voters,
@@ -93,7 +94,8 @@ public final class Controller {
         endpoint = QuorumEndpoint(
             wire: QuorumWire(
                 clusterID: configuration.clusterID, nodeID: configuration.nodeID,
-                endpoints: own.endpoints),
+                endpoints: own.endpoints, directoryID: configuration.directoryID),
+            listenerName: configuration.listenerName,
             driver: quorum, timeSource: timeSource, logger: logger)
         quorum.messenger = endpoint
         quorum.delegate = self
@@ -273,7 +275,7 @@ public final class Controller {
     }
 
     /// Appends a decision's records: as one batch, or as several where they need not be atomic.
-    private func append<Outcome>(
+    func append<Outcome>(
         _ decision: Decision<Outcome>, _ finish: @escaping (CommandRefusal?) -> Void
     ) throws(QuorumRefusal) {
         let version = pendingImage.metadataVersion
@@ -432,6 +434,7 @@ extension Controller: QuorumDriverDelegate {
         protectCredentials()
         snapshotState.endOffset = snapshot.endOffset
         for entry in observers { entry.observer?.metadataReplaced(snapshot.image) }
+        lookAtOwnEntry()
     }
 
     private func protectCredentials() {

@@ -17,6 +17,10 @@ public struct ControllerConfiguration: Sendable {
     public var voters: [KRaftVoter] = []
     /// The addresses at which other quorum members reach this node. If empty, its entry in `voters` is used.
     public var endpoints: [KRaftVoter.Endpoint] = []
+    /// The listener to which this node connects on voters that have several.
+    public var listenerName: String?
+    /// Whether this node takes the place of the voter with its ID if that has another disk.
+    public var rejoinsWithNewDisk = true
     /// The nodes to ask for the quorum's leader while this node does not know the voters.
     public var bootstrapNodes: [Int32] = []
     public var times = QuorumTimes()

@@ -16,16 +16,24 @@ enum ClusterIdentity {
         return [configuration.voters[0].address]
     }
 
+    /// A client that connects to controllers as the node itself does.
+    static func client(
+        _ servers: [String], _ configuration: BrokerConfiguration, milliseconds: Int64
+    ) throws(ClientError) -> Client {
+        var options = ClientConfiguration(
+            bootstrapServers: servers, clientID: "dmq-node-\(configuration.nodeID)")
+        options.login = configuration.security.controllers
+        options.tls = configuration.security.controllerTLS
+        options.apiMilliseconds = milliseconds
+        return try Client(options)
+    }
+
     /// Asks the nodes at `servers`, again and again until `initial.broker.registration.timeout.ms` is over.
     static func ask(
         _ servers: [HostAndPort], _ configuration: BrokerConfiguration
     ) async throws(ClientError) -> String {
-        var options = ClientConfiguration(
-            bootstrapServers: servers.map { "\($0)" }, clientID: "dmq-node-\(configuration.nodeID)")
-        options.login = configuration.security.controllers
-        options.tls = configuration.security.controllerTLS
-        options.apiMilliseconds = Int64(configuration.settings[BrokerSettings.registrationMilliseconds])
-        let client = try Client(options)
+        let milliseconds = Int64(configuration.settings[BrokerSettings.registrationMilliseconds])
+        let client = try Self.client(servers.map { "\($0)" }, configuration, milliseconds: milliseconds)
         do {
             let clusterID = try await Admin(client).describeCluster().clusterID
             await client.close()

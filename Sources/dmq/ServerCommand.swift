@@ -69,6 +69,7 @@ enum ServerCommand {
         }
         do {
             var configuration = try ServerSettings.configuration(settings)
+            try MountCheck.run(configuration)
             let servers = ClusterIdentity.servers(configuration)
             if !servers.isEmpty, !DirectoryFormat.exists(configuration, PosixFileSystem()) {
                 let names = servers.map(\.description).joined(separator: ",")

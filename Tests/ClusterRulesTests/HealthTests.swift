@@ -49,6 +49,11 @@ struct HealthTests {
         #expect(problems(4999, 10_000, 10_000, 10_000) == [.silentVoter(2)])
         #expect(problems(nil, -1) == [.silentVoter(2), .silentVoter(3), .noMajority])
         #expect(QuorumProblem.all(leader: nil, voters: [], now: 0) == [.noLeader])
+        // The old disk of voter 2 has fetched a moment ago; an earlier disk of voter 3 long ago.
+        let replaced = QuorumProblem.all(
+            leader: 1, voters: [(1, nil), (2, 9000), (3, 10_000)],
+            observers: [(2, 10_000), (3, 1000), (4, 10_000)], now: 10_000)
+        #expect(replaced == [.otherDisk(2)])
     }
 
     @Test("a directory is full within its reserve, and nearly full below a twentieth of its volume")

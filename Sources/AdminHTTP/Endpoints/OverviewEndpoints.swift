@@ -117,7 +117,10 @@ enum OverviewEndpoints {
             (id: $0.replicaID, lastFetch: Optional($0.lastFetchTimestamp))
         }
         let leader = quorum.leaderID < 0 ? nil : quorum.leaderID
-        for problem in QuorumProblem.all(leader: leader, voters: voters, now: call.timestamp) {
+        let others = quorum.observers.map { (id: $0.replicaID, lastFetch: Optional($0.lastFetchTimestamp)) }
+        for problem in QuorumProblem.all(
+            leader: leader, voters: voters, observers: others, now: call.timestamp)
+        {
             problems.add(problem)
         }
         for broker in cluster.brokers {

@@ -78,7 +78,8 @@ final class BrokerFencing: TimerHandler {
             performStep(losses.probeEnded(brokerID, brokerEpoch: epoch, answer))
         }
         guard let peer = core.peer(brokerID) else { return end(.silent) }
-        core.peers.send(BrokerProbe(end), to: brokerID, at: peer.address, .probes)
+        let probe = BrokerProbe(quorumMember.confirmingRefusal(by: peer, end))
+        core.peers.send(probe, to: brokerID, at: peer.address, .probes)
     }
 
     private func fence(_ brokerID: Int32, epoch: Int64? = nil, _ reason: String) {

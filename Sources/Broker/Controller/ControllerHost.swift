@@ -42,6 +42,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     /// Writes snapshots, so that the lane does not wait for the disk.
     private let workers: BlockingWork
     private var lastLeaderID: Int32?
+    private var hasWarnedAboutDirectories = false
 
     var controller: Controller { quorumMember.controller }
     var image: MetadataImage { controller.image }
@@ -270,6 +271,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         if controller.kraftVersion != feed.quorum.kraftVersion || hasCaughtUp != feed.quorum.hasCaughtUp {
             updateQuorumState()
         }
+        if !hasWarnedAboutDirectories { hasWarnedAboutDirectories = warnAboutMissingDirectories() }
         membership.metadataMoved()
     }
 

@@ -10,7 +10,9 @@ internal import Transport
 /// the first lane.
 final class LocalQuorumMember: TimerHandler {
     let controller: Controller
-    private let core: LaneCore
+    let core: LaneCore
+    /// By the node IDs of voters that were not reached at some time.
+    private var addressChoices: [Int32: AddressChoice] = [:]
     /// The controller does not retain it.
     private var links: QuorumLinks?
     private var timer: (id: TimerID, deadline: UInt64)?
@@ -41,6 +43,11 @@ final class LocalQuorumMember: TimerHandler {
         let links = QuorumLinks(
             core.peers, milliseconds: own.times.request, longestMilliseconds: own.times.longestRequest
         ) { [weak self] id in self?.address(ofController: id) }
+        links.notReached = { [weak self] id, address in
+            guard let self, id >= 0 else { return }
+            let candidates = addresses(ofVoter: id)
+            addressChoices[id, default: AddressChoice()].noteFailure(at: address, among: candidates)
+        }
         self.links = links
         controller.endpoint.peers = links
     }
@@ -52,7 +59,11 @@ final class LocalQuorumMember: TimerHandler {
             let address = configured.address
             return isIsolated ? nil : NodeAddress(host: address.host, port: address.port)
         }
-        return controller.endpoint(ofVoter: id).map { NodeAddress(host: $0.host, port: $0.port) }
+        return (addressChoices[id] ?? AddressChoice()).address(among: addresses(ofVoter: id))
+    }
+
+    private func addresses(ofVoter id: Int32) -> [NodeAddress] {
+        controller.endpoints(ofVoter: id).map { NodeAddress(host: $0.host, port: $0.port) }
     }
 
     /// Has the lane wake for the controller's next deadline. Called at the end of each turn, because any

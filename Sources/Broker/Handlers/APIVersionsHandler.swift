@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
+internal import NodeLinks
 
 /// ApiVersions: the served APIs with their versions, and the levels of features.
 enum APIVersionsHandler {
@@ -27,15 +28,17 @@ enum APIVersionsHandler {
         let isKnown = context.broker.hasBegun
         // Version 3 has no way to say that a feature may be off (KAFKA-17011).
         let supported = ClusterFeature.allCases.filter { context.version >= 4 || $0.levels.lowerBound > 0 }
-        context.respond(
-            APIVersionsResponse(
-                apiKeys: versions,
-                supportedFeatures: supported.map {
-                    APIVersionsResponse.SupportedFeatureKey(
-                        name: $0.rawValue, minVersion: $0.levels.lowerBound, maxVersion: $0.levels.upperBound)
-                },
-                finalizedFeaturesEpoch: isKnown ? context.core.metadataOffset.rawValue : -1,
-                finalizedFeatures: isKnown ? finalized(context.core) : []))
+        var response = APIVersionsResponse(
+            apiKeys: versions,
+            supportedFeatures: supported.map {
+                APIVersionsResponse.SupportedFeatureKey(
+                    name: $0.rawValue, minVersion: $0.levels.lowerBound, maxVersion: $0.levels.upperBound)
+            },
+            finalizedFeaturesEpoch: isKnown ? context.core.metadataOffset.rawValue : -1,
+            finalizedFeatures: isKnown ? finalized(context.core) : [])
+        response.unknownTaggedFields = NodeIdentity.answer(
+            to: request, nodeID: context.core.nodeID, clusterID: context.core.clusterID)
+        context.respond(response)
     }
 
     /// The finalized features. Clients depend on them: from level 2 of transaction.version on, each

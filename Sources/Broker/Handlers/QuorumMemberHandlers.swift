@@ -31,14 +31,14 @@ enum QuorumMemberHandlers {
 
     /// Has this node's controller answer.
     static func answer(_ request: QuorumRequest, _ context: RequestContext) {
-        let lane = context.core.lane
+        let (lane, listener) = (context.core.lane, context.listener)
         context.broker.controller.perform { host in
             guard let host else {
                 lane.perform { context.connection.close(because: "the node is shutting down") }
                 return
             }
             host.meetOthers()
-            host.controller.endpoint.answer(request) { response in
+            host.controller.endpoint.answer(request, listener: listener) { response in
                 lane.perform { respond(response, context) }
             }
         }

@@ -12,7 +12,9 @@ enum VoterHandlers {
         ServedAPI(0...0, .cluster(.alter), .controller) { (request: RemoveRaftVoterRequest, context) in
             remove(request, context)
         },
-        ServedAPI(0...0, .cluster(.clusterAction)) { (request: UpdateRaftVoterRequest, context) in
+        // Voters that have all moved tell each other their addresses before there is a leader.
+        ServedAPI(0...0, .cluster(.clusterAction), .duringStart) {
+            (request: UpdateRaftVoterRequest, context) in
             update(request, context)
         },
     ]
@@ -65,8 +67,11 @@ enum VoterHandlers {
 
     private static func update(_ request: UpdateRaftVoterRequest, _ context: RequestContext) {
         let answer: @Sendable (CommandRefusal?) -> Void = { refusal in
-            note(refusal, "voter not updated", request.voterID, context)
             let isElsewhere = refusal?.code == .notController
+            // Voters repeat the request during elections, and until their new disk is accepted.
+            if !isElsewhere, refusal?.code != .voterNotFound {
+                note(refusal, "voter not updated", request.voterID, context)
+            }
             context.respond(
                 UpdateRaftVoterResponse(
                     errorCode: isElsewhere ? .notLeaderOrFollower : refusal?.code ?? .none))

@@ -22,6 +22,8 @@ extension BrokerConfiguration {
                         name: controllerListenerName, host: $0.address.host, port: $0.address.port)
                 ], supportedVersions: 0...1)
         }
+        result.listenerName = controllerListenerName
+        result.rejoinsWithNewDisk = roles.contains(.controller)
         result.bootstrapNodes = knownControllers.indices.map { Self.knownControllerID($0) }
         result.times.fetch = Int64(settings[BrokerSettings.quorumFetchMilliseconds])
         result.times.election = Int64(settings[BrokerSettings.quorumElectionMilliseconds])

@@ -140,26 +140,27 @@ extension BrokerConfiguration {
         return Int32(name.dropFirst(clientIDPrefix.count))
     }
 
-    /// What the controllers' listener is called.
-    var controllerListenerName: String {
-        settings[BrokerSettings.controllerListenerNames].first?.text ?? listeners.first?.name ?? "CONTROLLER"
-    }
+    /// The listener to which this node connects on controllers.
+    var controllerListenerName: String { quorumListeners.first ?? "CONTROLLER" }
 
-    /// Where the other members of the quorum reach this node: as `advertised.listeners` says, else as
-    /// `controller.quorum.voters` does, else where it listens.
+    /// Where the other members of the quorum reach this node, for each of its controller listeners (KIP-853):
+    /// as `advertised.listeners` says, else as `controller.quorum.voters` does, else where it listens.
     /// - Parameter port: that the listener of a name was bound to.
-    func controllerEndpoint(hostName: String, port: (String) -> UInt16?) -> ListenerAddress? {
-        let own = listeners.first { $0.name == controllerListenerName } ?? listeners.first
-        guard let own else { return nil }
-        let isSaid = advertised.contains { $0.name == own.name }
+    func controllerEndpoints(hostName: String, port: (String) -> UInt16?) -> [KRaftVoter.Endpoint] {
+        let named = quorumListeners.compactMap { name in listeners.first { $0.name == name } }
+        let own = named.isEmpty ? Array(listeners.prefix(1)) : named
         let configured = voters.first { $0.nodeID == nodeID }?.address
-        let told = (isSaid ? nil : configured) ?? own.advertised ?? own.bind
-        let isAnyHost = told.host.isEmpty || told.isWildcard
-        return ListenerAddress(
-            name: own.name,
-            address: HostAndPort(
-                host: isAnyHost ? hostName : told.host,
-                port: told.port == 0 ? port(own.name) ?? 0 : told.port))
+        let meant = configured.flatMap { address in own.first { $0.hasPort(address.port) } } ?? own.first
+        return own.map { listener in
+            let isSaid = advertised.contains { $0.name == listener.name }
+            let told =
+                (isSaid || listener != meant ? nil : configured) ?? listener.advertised ?? listener.bind
+            let isAnyHost = told.host.isEmpty || told.isWildcard
+            let machine = listener == meant ? hostName : configured?.host ?? hostName
+            return KRaftVoter.Endpoint(
+                name: listener.name, host: isAnyHost ? machine : told.host,
+                port: told.port == 0 ? port(listener.name) ?? 0 : told.port)
+        }
     }
 
     /// Where the settings say that controllers are. The metadata log says it too, but not of voters that have

@@ -26,6 +26,8 @@ public struct BrokerConfiguration: Sendable {
     public var newClusterID: String?
     /// Over which brokers speak with each other.
     let interBrokerListener: String?
+    /// See `ListenerPlan.quorumListeners`.
+    let quorumListeners: [String]
     public let security: NodeSecurity
     /// `dmq.otlp.endpoint`
     let collector: OTLPEndpoint?
@@ -62,6 +64,7 @@ public struct BrokerConfiguration: Sendable {
         voters = plan.voters ?? []
         bootstrapServers = plan.bootstrapServers
         interBrokerListener = plan.interBroker
+        quorumListeners = plan.quorumListeners
         isWholeQuorum =
             roles.isSuperset(of: [.broker, .controller]) && voters.count <= 1 && bootstrapServers.isEmpty
         advertised = settings[BrokerSettings.advertisedListeners] ?? []

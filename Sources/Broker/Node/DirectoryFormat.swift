@@ -69,10 +69,12 @@ public enum DirectoryFormat {
 
     /// Whether one of a node's directories says already whose it is.
     public static func exists(_ configuration: BrokerConfiguration, _ fileSystem: any FileSystem) -> Bool {
-        configuration.directoryPaths.contains { path in
-            let file = LogLayout.path(path, LogLayout.metaProperties)
-            return (try? fileSystem.attributes(of: file)) != nil
-        }
+        configuration.directoryPaths.contains { exists($0, fileSystem) }
+    }
+
+    /// Whether the directory at `path` says whose it is.
+    public static func exists(_ path: String, _ fileSystem: any FileSystem) -> Bool {
+        (try? fileSystem.attributes(of: LogLayout.path(path, LogLayout.metaProperties))) != nil
     }
 
     /// 128 random bits, as Kafka writes them.

@@ -116,8 +116,8 @@ final class NodeAssembly: @unchecked Sendable {
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)
             let peers = PeerLinks(
                 lane, configuration.links.logging(to: logger),
-                controllers: configuration.controllerLinks.logging(to: logger), platform.resolver,
-                seed: SystemRandom.seed())
+                controllers: configuration.controllerLinks.logging(to: logger), clusterID: store.clusterID,
+                platform.resolver, seed: SystemRandom.seed())
             let core = LaneCore(
                 configuration, clusterID: store.clusterID, lane: lane, logs: logs, replicas: replicas,
                 peers: peers, topicNumbers: lanes.topicNumbers,
@@ -160,8 +160,8 @@ final class NodeAssembly: @unchecked Sendable {
         guard configuration.roles.contains(.broker) else { return MetadataImage() }
         // The broker is fenced until its logs are recovered, even if this node's controller decides about it.
         registration.isAlive = false
-        host.membership.join(registration) { image in
-            if let image { joined(image) }
+        host.membership.join(registration) { [weak host] image in
+            if let image { host?.afterRejoining { joined(image) } }
         }
         return nil
     }
@@ -169,12 +169,9 @@ final class NodeAssembly: @unchecked Sendable {
     private func startController(_ ports: [String: UInt16]) throws(ControllerError) -> ControllerHost {
         let feed = MetadataFeed(
             lanes.all.map { lane in { change in lane.perform { $0.applyMetadataChange(change) } } })
-        let endpoint = configuration.controllerEndpoint(hostName: Machine.hostName) { ports[$0] }.map {
-            KRaftVoter.Endpoint(name: $0.name, host: $0.address.host, port: $0.address.port)
-        }
+        let endpoints = configuration.controllerEndpoints(hostName: Machine.hostName) { ports[$0] }
         let host = try ControllerHost(
-            lanes.first.core, feed: feed, endpoints: endpoint.map { [$0] } ?? [], workers: platform.workers,
-            logger: logger)
+            lanes.first.core, feed: feed, endpoints: endpoints, workers: platform.workers, logger: logger)
         controller.start(host)
         if !configuration.security.listeners.isEmpty { try loadStartupUsers(host) }
         return host

@@ -47,11 +47,15 @@ public struct NodeSecurity: Sendable {
             brokerListener?.securityProtocol.hasSasl ?? false
             ? reader.login(
                 plan.interBroker ?? "", BrokerSettings.interBrokerMechanism, isRequired: !isAlone) : nil
-        let controllerName =
-            settings[BrokerSettings.controllerListenerNames].first?.text ?? plan.listeners.first?.name ?? ""
+        let controllerName = plan.quorumListeners.first ?? ""
+        // One listener for both purposes needs only one mechanism.
+        let sharesMechanism =
+            controllerName == plan.interBroker && !settings.isSet(BrokerSettings.controllerMechanism)
+        let mechanism =
+            sharesMechanism ? BrokerSettings.interBrokerMechanism : BrokerSettings.controllerMechanism
         controllers =
             plan.controllerSecurity.hasSasl
-            ? reader.login(controllerName, BrokerSettings.controllerMechanism, isRequired: !isAlone) : nil
+            ? reader.login(controllerName, mechanism, isRequired: !isAlone) : nil
         var tlsReader = NodeTLSReader(settings: settings)
         tlsReader.read(plan, controllerName: controllerName)
         tls = tlsReader.result

@@ -71,14 +71,18 @@ final class PeerLinks {
     /// - Parameters:
     ///   - configuration: of connections to brokers.
     ///   - controllers: of connections to controllers; nil: the same.
+    ///   - clusterID: connections to nodes of other clusters are closed.
     ///   - seed: of the jitter between attempts to connect.
     init(
         _ lane: Lane, _ configuration: LinkConfiguration, controllers: LinkConfiguration? = nil,
-        _ resolver: NameResolver, seed: UInt64
+        clusterID: String? = nil, _ resolver: NameResolver, seed: UInt64
     ) {
+        var (brokers, controllers) = (configuration, controllers ?? configuration)
+        brokers.clusterID = clusterID
+        controllers.clusterID = clusterID
         self.lane = lane
-        self.configuration = configuration
-        self.controllers = controllers ?? configuration
+        self.configuration = brokers
+        self.controllers = controllers
         self.resolver = resolver
         random = SeededGenerator(seed: seed)
     }
@@ -147,6 +151,11 @@ final class PeerLinks {
     /// Fails the unanswered requests to a node, so that other nodes are asked instead.
     func abandon(_ node: Int32, _ uses: [Use], _ reason: String) {
         for use in uses { links[Key(node: node, use: use)]?.abandon(reason) }
+    }
+
+    /// Closes a connection on which a response has shown that another node is at its end.
+    func leaveWrongNode(_ node: Int32, _ use: Use, _ reason: String) {
+        links[Key(node: node, use: use)]?.leaveWrongNode(reason)
     }
 
     /// Closes all connections; unanswered requests fail.

@@ -12,6 +12,8 @@ final class QuorumLinks: QuorumPeers {
     private let longestMilliseconds: Int64
     /// Looks up a quorum member's address by node ID; returns nil if it is unknown.
     private let address: (Int32) -> NodeAddress?
+    /// Called when a member was not reached at an address.
+    var notReached: (Int32, NodeAddress) -> Void = { _, _ in }
 
     /// - Parameters:
     ///   - milliseconds: the time-out of requests to a node that is being added as a voter.
@@ -33,21 +35,28 @@ final class QuorumLinks: QuorumPeers {
         // What is sent to an isolated node is lost without a report, as on a network that fails.
         guard let address = address(node), !links.isolatedNodes.contains(node) else { return }
         let isOfLog = request.apiKey == .fetch || request.apiKey == .fetchSnapshot
-        links.send(
-            QuorumExchange(request, milliseconds: longestMilliseconds, completion), to: node, at: address,
-            isOfLog ? .metadataLog : .elections)
+        let use: PeerLinks.Use = isOfLog ? .metadataLog : .elections
+        let exchange = QuorumExchange(request, milliseconds: longestMilliseconds) { [weak self] result in
+            // Kafka and earlier releases do not say which node they are when a connection opens.
+            if case .success(let response) = result, let code = response.misdirection {
+                self?.notReached(node, address)
+                self?.links.leaveWrongNode(node, use, "it answers \(code.name)")
+            }
+            completion(result)
+        }
+        exchange.notConnected = { [weak self] in self?.notReached(node, address) }
+        links.send(exchange, to: node, at: address, use)
     }
 }
 
 extension QuorumLinks {
     func ask<Request: RequestMessage>(
-        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint,
+        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint?,
         completion: @escaping (Request.Response) -> Void
     ) {
-        links.ask(
-            request, of: node, at: NodeAddress(host: endpoint.host, port: endpoint.port), .voters,
-            milliseconds: milliseconds
-        ) { result in
+        let given = endpoint.map { NodeAddress(host: $0.host, port: $0.port) }
+        guard let address = given ?? self.address(node) else { return }
+        links.ask(request, of: node, at: address, .voters, milliseconds: milliseconds) { result in
             if case .success(let answer) = result { completion(answer.body) }
         }
     }
@@ -57,6 +66,8 @@ extension QuorumLinks {
 private final class QuorumExchange: Exchange {
     private let request: QuorumRequest
     private let completion: (Result<QuorumResponse, QuorumRequestFailure>) -> Void
+    /// Called before `completion` if no connection could be opened.
+    var notConnected: () -> Void = {}
 
     init(
         _ request: QuorumRequest, milliseconds: Int64,
@@ -89,6 +100,7 @@ private final class QuorumExchange: Exchange {
     }
 
     override func fail(_ error: LinkError, connecting failure: ConnectFailure) {
+        notConnected()
         completion(.failure(failure == .refused ? .refused : .disconnected))
     }
 }

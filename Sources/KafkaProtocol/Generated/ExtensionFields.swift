@@ -3,6 +3,37 @@
 
 public import RecordFormat
 
+/// In `APIVersionsResponse`: For a request that names a cluster: the ID of this node, or -1 if it belongs
+/// to another cluster.
+public enum AnsweringNodeField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
+/// In `APIVersionsRequest`: From another node: the ID of its cluster. Asks which node answers.
+public enum AskingClusterField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
 /// In `OffsetFetchResponse.OffsetFetchResponsePartitions`: When the offset was committed, in milliseconds
 /// since 1970, if the request asked for it.
 public enum CommitTimeField {

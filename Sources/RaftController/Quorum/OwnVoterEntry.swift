@@ -30,6 +30,7 @@ extension Controller {
     /// Schedules an update if this node's voter entry is outdated. Called when voters or leader may have
     /// changed.
     func lookAtOwnEntry() {
+        newDisks.look()
         if correctedEntry == nil {
             ownEntry.due = nil
         } else if ownEntry.due == nil {
@@ -46,16 +47,15 @@ extension Controller {
         ownEntry.due = now + OwnVoterEntry.pause
         if isActive { return propose(.update(voter)) { _ in } }
         // Send the update to the leader. If there is none, send it to all voters, because they need this
-        // node's new address to request its vote.
-        let others = leaderID.map { [$0] } ?? quorum.voters.voters.map(\.key.id)
+        // node's new address to request its vote. If they have moved too, only the settings say where to.
+        let others = leaderID.map { [$0] } ?? voterIDs + configuration.bootstrapNodes
         logger.log(
             leaderID == nil ? .debug : .info, "sending this voter's endpoints to the metadata quorum",
             [LogField("endpoints", entry.endpoints.map { "\($0.host):\($0.port)" }.joined(separator: ","))])
         let request = UpdateRaftVoterRequest(voter, clusterID: configuration.clusterID, epoch: epoch)
         for id in others where id != configuration.nodeID {
-            guard let address = endpoint(ofVoter: id) else { continue }
             // Ignore the response: the update is retried until it appears in the log.
-            endpoint.peers?.ask(request, of: id, at: address) { _ in }
+            endpoint.peers?.ask(request, of: id, at: nil) { _ in }
         }
     }
 }

@@ -29,16 +29,8 @@ protocol QuorumMessenger: AnyObject {
 /// and sends that `RaftNode` requests, in order, and reports when they are done. Runs on the controller's
 /// thread.
 final class QuorumDriver: PartitionLogObserver {
-    /// The identity and configuration of this node as a quorum member.
-    struct Member {
-        var replica: ReplicaKey
-        /// The voters to use if neither a snapshot nor the log lists any.
-        var configuredVoters: Quorum
-        var raft: RaftConfiguration
-    }
-
     let log: MetadataLog
-    private let member: Member
+    let member: QuorumMember
     weak var delegate: (any QuorumDriverDelegate)?
     weak var messenger: (any QuorumMessenger)?
     /// The Raft state machine. Nil before `start`, and from a failed log write until `resume` succeeds.
@@ -75,7 +67,7 @@ final class QuorumDriver: PartitionLogObserver {
     var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
 
     init(
-        log: MetadataLog, member: Member, timeSource: any TimeSource, generator: SeededGenerator,
+        log: MetadataLog, member: QuorumMember, timeSource: any TimeSource, generator: SeededGenerator,
         logger: Logger
     ) {
         self.log = log
@@ -86,7 +78,7 @@ final class QuorumDriver: PartitionLogObserver {
         self.logger = logger.named("quorum")
     }
 
-    private var now: Duration { .nanoseconds(Int64(timeSource.monotonicNanoseconds())) }
+    var now: Duration { .nanoseconds(Int64(timeSource.monotonicNanoseconds())) }
 
     /// The offset that the next record will get.
     var endOffset: Offset { log.log.logEndOffset }
@@ -268,12 +260,11 @@ final class QuorumDriver: PartitionLogObserver {
     /// The current voters, including a change that is not committed yet.
     var voters: Quorum { node?.log.voters.quorum ?? lastVoters }
 
-    /// This node's most recent entry in the voter set; nil if it is no voter. A voter that is being removed
-    /// keeps its entry until the removal is committed.
+    /// This node's most recent entry in the voter set; nil if it is no voter with this disk. A voter that is
+    /// being removed keeps its entry until the removal is committed.
     var ownEntry: Voter? {
         guard let node else { return nil }
-        return node.log.quorums(notBelow: node.highWatermark).reversed().lazy
-            .compactMap { [member] in $0.voter(member.replica.id) }.first
+        return node.log.quorums(notBelow: node.highWatermark).flatMap(\.voters).last(where: member.isOwn)
     }
 
     /// The kraft.version: 1 if voters have directory IDs, 0 if only node IDs (KIP-853).
@@ -336,6 +327,7 @@ final class QuorumDriver: PartitionLogObserver {
         case .persist(let promise, let token): persist(promise, token)
         case .append(let batches, let ticket): append(batches, ticket)
         case .truncate(let offset, let ticket):
+            if let reason = log.objection(toTruncatingAt: offset) { return fail(because: reason) }
             change(ticket) { () throws(LogError) in try log.log.truncate(to: Offset(raft: offset)) }
         case .resetLog(let id, let ticket): install(id, ticket)
         case .deleteRecords(let offset):
@@ -488,7 +480,7 @@ final class QuorumDriver: PartitionLogObserver {
         delegate?.quorumLost(because: "\(error)")
     }
 
-    private func fail(because reason: String) {
+    func fail(because reason: String) {
         logger.log(.error, "stopped participating in the metadata quorum", [LogField("reason", reason)])
         failure = reason
         end()

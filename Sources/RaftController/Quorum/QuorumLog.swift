@@ -119,6 +119,15 @@ extension MetadataLog {
 
     // MARK: Changes
 
+    /// Why the log must not be truncated; nil if it may. Raft forgets the high watermark in a restart, but
+    /// the log has it from its last checkpoint.
+    func objection(toTruncatingAt offset: RaftOffset) -> String? {
+        guard Offset(raft: offset) < log.highWatermark else { return nil }
+        return
+            "the leader lacks the committed records from offset \(offset) to \(log.highWatermark); if most "
+            + "voters have lost their disks, stop all nodes and run dmq cluster recover-quorum on this one"
+    }
+
     /// Appends a batch as the leader, first encoding it if it consists of control records.
     /// - Parameter quorum: the current voters.
     /// - Returns: the offset after the batch.

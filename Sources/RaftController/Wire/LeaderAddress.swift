@@ -1,4 +1,4 @@
-internal import KafkaProtocol
+public import KafkaProtocol
 internal import RaftConsensus
 internal import RecordFormat
 
@@ -20,14 +20,13 @@ struct LeaderAddress {
 
 extension LeaderAddress {
     /// Reads the leader's address from its BeginQuorumEpoch request; nil if that has none.
-    init?(_ announcement: KafkaProtocol.BeginQuorumEpochRequest) {
-        guard let partition = announcement.topics.first?.partitions.first,
-            let endpoint = announcement.leaderEndpoints.first
+    init?(_ announcement: KafkaProtocol.BeginQuorumEpochRequest, listener: String?) {
+        let all = announcement.leaderEndpoints.map {
+            VoterEndpoint(name: $0.name, host: $0.host, port: $0.port)
+        }
+        guard let partition = announcement.topics.first?.partitions.first, let endpoint = all.of(listener)
         else { return nil }
-        self.init(
-            id: partition.leaderID, epoch: partition.leaderEpoch,
-            endpoint: VoterEndpoint(name: endpoint.name, host: endpoint.host, port: endpoint.port),
-            isFirstHand: true)
+        self.init(id: partition.leaderID, epoch: partition.leaderEpoch, endpoint: endpoint, isFirstHand: true)
     }
 
     /// Reads the leader's address from a response of node `sender`; nil if that has none.
@@ -41,7 +40,26 @@ extension LeaderAddress {
     }
 }
 
+extension [VoterEndpoint] {
+    /// The endpoint of a listener. Without one of that name the first: nodes may name their listeners
+    /// differently.
+    func of(_ listener: String?) -> VoterEndpoint? { first { $0.name == listener } ?? first }
+}
+
 extension QuorumResponse {
+    /// The error with which a node refuses a request that was meant for another node or cluster.
+    public var misdirection: ErrorCode? {
+        let code =
+            switch self {
+            case .vote(let body): body.errorCode
+            case .beginQuorumEpoch(let body): body.errorCode
+            case .endQuorumEpoch(let body): body.errorCode
+            case .fetch(let body): body.errorCode
+            case .fetchSnapshot(let body): body.errorCode
+            }
+        return code == .invalidVoterKey || code == .inconsistentClusterID ? code : nil
+    }
+
     /// The leader and epoch in the response; nil if it has no partition data. The ID is -1 for no known
     /// leader.
     fileprivate var leader: (id: Int32, epoch: LeaderEpoch)? {

@@ -20,8 +20,9 @@ public protocol QuorumPeers: AnyObject {
         completion: @escaping (Result<QuorumResponse, QuorumRequestFailure>) -> Void)
     /// Sends a request that is no Raft message, such as ApiVersions, to a node at `endpoint`. `completion` is
     /// called only if a response arrives.
+    /// - Parameter endpoint: nil for the address to which `send` would go.
     func ask<Request: RequestMessage>(
-        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint,
+        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint?,
         completion: @escaping (Request.Response) -> Void)
 }
 
@@ -29,6 +30,8 @@ public protocol QuorumPeers: AnyObject {
 /// sends this node's requests through `peers`. Owned by the controller's lane.
 public final class QuorumEndpoint: QuorumMessenger {
     private let wire: QuorumWire
+    /// The listener to which this node connects on voters that have several.
+    private let listenerName: String?
     private unowned let driver: QuorumDriver
     private let timeSource: any TimeSource
     private let logger: Logger
@@ -41,10 +44,14 @@ public final class QuorumEndpoint: QuorumMessenger {
     private var knownLeader: LeaderAddress?
     /// The new addresses that voters have announced while there was no leader to write them to the log, by
     /// node ID. The new address `to` is used only while the log still lists the old addresses, `from`.
-    private var movedVoters: [Int32: (from: [VoterEndpoint], to: VoterEndpoint)] = [:]
+    private var movedVoters: [Int32: (from: [VoterEndpoint], to: [VoterEndpoint])] = [:]
+    /// Since when other nodes have named a leader with this node's ID at another address, in nanoseconds.
+    private var twinSince: UInt64?
 
     private struct Waiting {
         let request: QuorumRequest
+        /// The listener at which the request has arrived.
+        let listener: String?
         let respond: (QuorumResponse) -> Void
     }
 
@@ -54,9 +61,15 @@ public final class QuorumEndpoint: QuorumMessenger {
     static let timeoutNanoseconds: UInt64 = 3_000_000_000
     /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
+    /// For so many fetch time-outs voters may still name a leader whose process has ended.
+    private static let twinTimeoutCount: UInt64 = 12
 
-    init(wire: QuorumWire, driver: QuorumDriver, timeSource: any TimeSource, logger: Logger) {
+    init(
+        wire: QuorumWire, listenerName: String?, driver: QuorumDriver, timeSource: any TimeSource,
+        logger: Logger
+    ) {
         self.wire = wire
+        self.listenerName = listenerName
         self.driver = driver
         self.timeSource = timeSource
         self.logger = logger.named("quorum")
@@ -65,7 +78,10 @@ public final class QuorumEndpoint: QuorumMessenger {
     // MARK: Requests of others
 
     /// Handles a Raft request of another member. `respond` is called once, on this lane, now or later.
-    public func answer(_ request: QuorumRequest, _ respond: @escaping (QuorumResponse) -> Void) {
+    /// - Parameter listener: at which the request has arrived.
+    public func answer(
+        _ request: QuorumRequest, listener: String? = nil, _ respond: @escaping (QuorumResponse) -> Void
+    ) {
         guard driver.takesPart else {
             return respond(QuorumWire.refusal(of: request, .brokerNotAvailable))
         }
@@ -84,8 +100,8 @@ public final class QuorumEndpoint: QuorumMessenger {
             guard case .refused(let code) = error else { return respond(Self.invalid(request)) }
             return respond(QuorumWire.refusal(of: request, code))
         }
-        if case .beginQuorumEpoch(let body) = request { note(LeaderAddress(body)) }
-        waiting[number] = Waiting(request: request, respond: respond)
+        if case .beginQuorumEpoch(let body) = request { note(LeaderAddress(body, listener: listenerName)) }
+        waiting[number] = Waiting(request: request, listener: listener, respond: respond)
         arrivals.append((number, timeSource.monotonicNanoseconds() + Self.timeoutNanoseconds))
         driver.receive(message)
     }
@@ -112,9 +128,9 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     func send(_ message: RaftMessage) {
         if let response = wire.response(message) {
+            guard let asked = waiting.removeValue(forKey: message.request) else { return }
             // Include the leader's address, because a new observer knows no voter's address.
-            let named = response.namingLeader { address(ofVoter: $0) }
-            waiting.removeValue(forKey: message.request)?.respond(named)
+            asked.respond(response.namingLeader { address(ofVoter: $0, for: asked.listener) })
         } else if let request = wire.request(message) {
             peers?.send(request, to: message.receiver) { [weak self] result in
                 switch result {
@@ -128,28 +144,55 @@ public final class QuorumEndpoint: QuorumMessenger {
 
     // MARK: Where the leader listens
 
-    /// The address of the leader `id`, as learned from Raft messages, or this node's own address if `id` is
-    /// this node. Nil if no address is known for the current epoch.
-    func address(ofLeader id: Int32) -> VoterEndpoint? {
-        if id == wire.nodeID { return wire.endpoints.first }
-        guard let knownLeader, knownLeader.id == id, knownLeader.epoch >= driver.epoch else { return nil }
-        return knownLeader.endpoint
+    /// The addresses of a voter, the most likely first: from Raft messages of the current epoch, from its own
+    /// announcement, from the voter set, and from the settings.
+    func addresses(ofVoter id: Int32) -> [VoterEndpoint] {
+        let isLeader =
+            id != wire.nodeID && knownLeader.map { $0.id == id && $0.epoch >= driver.epoch } == true
+        let found = [
+            isLeader ? knownLeader?.endpoint : nil, published(by: id).of(listenerName),
+            driver.member.configuredVoters.voter(id)?.endpoints.first,
+        ]
+        return found.compactMap(\.self)
     }
 
-    /// The best known address of a voter: from Raft messages if there is one, else from the voter set.
-    func address(ofVoter id: Int32) -> VoterEndpoint? {
-        if let leader = address(ofLeader: id) { return leader }
-        let entry = driver.voters.voter(id)
-        if let update = movedVoters[id], update.from == entry?.endpoints { return update.to }
-        return entry?.endpoints.first
+    /// All listeners of a voter, as it has last published them.
+    private func published(by id: Int32) -> [VoterEndpoint] {
+        if id == wire.nodeID, driver.ownEntry != nil, !wire.endpoints.isEmpty { return wire.endpoints }
+        let stored = driver.voters.voter(id)?.endpoints ?? []
+        if let update = movedVoters[id], update.from == stored { return update.to }
+        return stored
+    }
+
+    /// The address of a voter for a node that connects to `listener`, which may use another protocol than
+    /// this node does.
+    private func address(ofVoter id: Int32, for listener: String?) -> VoterEndpoint? {
+        let other = listener == listenerName ? nil : published(by: id).first { $0.name == listener }
+        return other ?? addresses(ofVoter: id).first
     }
 
     /// Remembers the new address that a voter has sent while this node is not the active controller.
     func note(_ moved: Voter) {
-        guard let entry = driver.voters.voter(moved.key.id), entry.key == moved.key,
-            let endpoint = moved.endpoints.first
+        guard let entry = driver.voters.voter(moved.key.id), entry.key == moved.key, !moved.endpoints.isEmpty
         else { return }
-        movedVoters[moved.key.id] = (entry.endpoints, endpoint)
+        movedVoters[moved.key.id] = (entry.endpoints, moved.endpoints)
+    }
+
+    /// Detects that the leader is another process with this node's ID. Raft ignores such a leader, so this
+    /// node would wait without a reason in its log.
+    private func checkForTwin(_ leader: LeaderAddress?) {
+        guard let leader else { return }
+        let address = leader.endpoint
+        let isHere = wire.endpoints.contains { $0.host == address.host && $0.port == address.port }
+        guard leader.id == wire.nodeID, !isHere, driver.endOffset == .zero || driver.ownEntry == nil else {
+            twinSince = nil
+            return
+        }
+        let now = timeSource.monotonicNanoseconds()
+        let since = twinSince ?? now
+        twinSince = since
+        let timeout = UInt64(max(0, driver.member.raft.fetchTimeout.wholeNanoseconds))
+        if (now - since) / Self.twinTimeoutCount > timeout { driver.failAsDuplicate() }
     }
 
     private func note(_ update: LeaderAddress?) {
@@ -157,10 +200,14 @@ public final class QuorumEndpoint: QuorumMessenger {
     }
 
     private func handleResponse(_ response: QuorumResponse, to request: RaftMessage) {
-        note(LeaderAddress(response, from: request.receiver))
+        let leader = LeaderAddress(response, from: request.receiver)
+        note(leader)
+        checkForTwin(leader)
         do throws(QuorumWireError) {
             driver.receive(try wire.message(response, to: request))
         } catch {
+            // Of two processes with one node ID, the one without metadata has come second.
+            if error == .answered(.duplicateVoter), driver.endOffset == .zero { driver.failAsDuplicate() }
             logger.log(
                 .debug, "invalid response from another node",
                 [LogField("node", request.receiver), LogField("reason", error)])

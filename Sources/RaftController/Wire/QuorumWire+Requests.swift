@@ -106,6 +106,11 @@ extension QuorumWire {
         case .fetch(let request): (sender, body) = try fetch(request)
         case .fetchSnapshot(let request): (sender, body) = try fetchSnapshot(request)
         }
+        if sender == nodeID, case .fetch(let fetch) = body, let directoryID,
+            let other = fetch.replica.directoryID, DirectoryID(other) != directoryID
+        {
+            throw .refused(.duplicateVoter)
+        }
         guard sender >= 0, sender != nodeID else { throw .refused(.invalidRequest) }
         return RaftMessage(sender: sender, receiver: nodeID, request: number, body: body)
     }

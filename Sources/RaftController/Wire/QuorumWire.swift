@@ -45,6 +45,8 @@ struct QuorumWire {
     var nodeID: Int32
     /// Where this node can be reached by other members.
     var endpoints: [VoterEndpoint] = []
+    /// The ID of this node's metadata directory, which tells its own requests from those of a twin.
+    var directoryID: DirectoryID?
 
     static let partition: Int32 = 0
     /// The node ID that means "no node" in Kafka's protocol.

@@ -15,6 +15,9 @@ public struct Listener: Sendable, Equatable {
 }
 
 extension Listener {
+    /// Whether the listener binds or advertises this port.
+    public func hasPort(_ port: UInt16) -> Bool { port == bind.port || port == advertised?.port }
+
     /// Whether `server` certainly is this listener's address. Other names of this machine are not recognized.
     fileprivate func isReached(at server: HostAndPort) -> Bool {
         if server == advertised { return true }
@@ -29,7 +32,9 @@ public struct ListenerPlan: Sendable, Equatable {
     public let listeners: [Listener]
     /// The name of the inter-broker listener; nil if the node is not a broker.
     public let interBroker: String?
-    /// The security protocol of the controller listener, on this node and on others.
+    /// The listeners that this node publishes as a voter. It connects to the first of them on other nodes.
+    public let quorumListeners: [String]
+    /// The security protocol of the first of `quorumListeners`, on this node and on others.
     public let controllerSecurity: SecurityProtocol
     /// The configured voters; nil if the node is the only voter or finds the quorum through
     /// `bootstrapServers`.
@@ -48,9 +53,11 @@ public struct ListenerPlan: Sendable, Equatable {
     }
 
     fileprivate init(
-        listeners: [Listener], interBroker: String?, controllerSecurity: SecurityProtocol,
-        voters: [QuorumVoter]?, bootstrapServers: [HostAndPort], roles: Set<NodeRole>
+        listeners: [Listener], interBroker: String?, quorumListeners: [String],
+        controllerSecurity: SecurityProtocol, voters: [QuorumVoter]?, bootstrapServers: [HostAndPort],
+        roles: Set<NodeRole>
     ) {
+        self.quorumListeners = quorumListeners
         self.controllerSecurity = controllerSecurity
         self.bootstrapServers = bootstrapServers
         self.listeners = listeners
@@ -81,11 +88,14 @@ private struct ListenerPlanReader {
         }
         let interBroker = interBrokerListener(listeners, roles)
         let voters = quorum(roles, listeners)
-        let controllerSecurity = controllerSecurity(listeners, controllers)
+        let names = quorumListeners(listeners)
+        let controllerSecurity = names.first.map { name in
+            listeners.first { $0.name == name }?.securityProtocol ?? spoken(on: name, controllers)
+        }
         guard errors.isEmpty else { return nil }
         return ListenerPlan(
-            listeners: listeners, interBroker: interBroker, controllerSecurity: controllerSecurity,
-            voters: voters,
+            listeners: listeners, interBroker: interBroker, quorumListeners: names,
+            controllerSecurity: controllerSecurity ?? .plaintext, voters: voters,
             bootstrapServers: voters == nil ? otherServers(listeners) : [], roles: roles)
     }
 
@@ -151,14 +161,22 @@ private struct ListenerPlanReader {
         return found
     }
 
-    /// The security protocol of the first of `controller.listener.names`, or else of the first listener.
-    private mutating func controllerSecurity(
-        _ listeners: [Listener], _ controllers: Set<String>
-    ) -> SecurityProtocol {
-        guard let name = values[BrokerSettings.controllerListenerNames].first?.text else {
-            return listeners.first?.securityProtocol ?? .plaintext
+    /// `controller.listener.names`, or else the inter-broker listener and the first one. Of these two, the
+    /// one with the port of the configured controllers comes first: a cluster may use either.
+    private func quorumListeners(_ listeners: [Listener]) -> [String] {
+        let named = values[BrokerSettings.controllerListenerNames].map(\.text)
+        guard named.isEmpty, let first = listeners.first else { return named }
+        let wanted = values[BrokerSettings.interBrokerListenerName]?.text
+        guard wanted != first.name, let nodes = listeners.first(where: { $0.name == wanted }) else {
+            return [first.name]
         }
-        return listeners.first { $0.name == name }?.securityProtocol ?? spoken(on: name, controllers)
+        let voters = values[BrokerSettings.quorumVoters]
+        let own = voters.filter { $0.nodeID == values[BrokerSettings.nodeID] }
+        let addresses =
+            voters.isEmpty
+            ? values[BrokerSettings.quorumBootstrapServers] : (own.isEmpty ? voters : own).map(\.address)
+        let isFirstMeant = addresses.contains { first.hasPort($0.port) && !nodes.hasPort($0.port) }
+        return isFirstMeant ? [first.name, nodes.name] : [nodes.name, first.name]
     }
 
     private mutating func advertisedAddresses(_ addresses: [ListenerAddress]) -> [String: HostAndPort] {

@@ -21,7 +21,8 @@ extension BrokerSettings {
             + " with `security.inter.broker.protocol`, or else with PLAINTEXT, or else of any protocol")
     public static let controllerListenerNames = BrokerSetting<[ListenerName]>(
         "controller.listener.names", default: [],
-        meaning: "the names of the controller's listeners; other nodes connect to the first")
+        meaning: "the names of the controller's listeners; this node connects to the first of them on other"
+            + " nodes; if not set, `inter.broker.listener.name`, or else the first listener")
     public static let socketSendBufferBytes = BrokerSetting<Int>(
         "socket.send.buffer.bytes", default: 4 << 20, .atLeast(1, or: -1), .bytes,
         meaning: "the size in bytes of the kernel's send buffer for each connection; -1: the kernel chooses")

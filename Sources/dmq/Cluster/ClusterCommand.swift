@@ -11,6 +11,7 @@ enum ClusterCommand {
         case info, format, export, health, quorum, features
         case addController = "add-controller"
         case removeController = "remove-controller"
+        case recoverQuorum = "recover-quorum"
     }
 
     static let command = Subcommand(description: description) { (action: Action, command) in
@@ -25,6 +26,7 @@ enum ClusterCommand {
         case .quorum: try await withAdmin(command, showQuorum)
         case .addController: try await withAdmin(command, addController)
         case .removeController: try await withAdmin(command, removeController)
+        case .recoverQuorum: try await RecoverQuorumCommand.run(command)
         case .features: try await withAdmin(command, features)
         }
     }
@@ -65,6 +67,7 @@ enum ClusterCommand {
                 summary: "Makes a voter an observer, which still follows the metadata.",
                 arguments: node,
                 examples: [CommandExample("dmq cluster remove-controller 2", "before node 2 goes for good")]),
+            RecoverQuorumCommand.description,
             CommandDescription(
                 name: "features",
                 summary: "Shows or changes the levels of features, such as metadata.version.",

@@ -64,8 +64,9 @@ struct ClusterHealth {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
         }
         let voters = (report.quorum?.voters ?? []).map { (id: $0.id, lastFetch: $0.lastFetchTimestamp) }
+        let observers = (report.quorum?.observers ?? []).map { (id: $0.id, lastFetch: $0.lastFetchTimestamp) }
         for problem in QuorumProblem.all(
-            leader: report.quorum?.leaderID, voters: voters, now: report.quorumTime)
+            leader: report.quorum?.leaderID, voters: voters, observers: observers, now: report.quorumTime)
         {
             add(problem.isSevere, Self.text(problem))
         }
@@ -95,6 +96,8 @@ struct ClusterHealth {
         switch problem {
         case .noLeader: "the metadata quorum has no leader"
         case .silentVoter(let id): "voter \(id) does not follow the metadata"
+        case .otherDisk(let id):
+            "voter \(id) has a new disk, or two nodes have its ID; replace no other disk until it votes again"
         case .noMajority: "the metadata quorum has no majority: nothing about the cluster can change"
         case .bareMajority: "after the loss of another voter the metadata quorum has no majority"
         }

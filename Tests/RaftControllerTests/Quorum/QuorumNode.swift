@@ -12,7 +12,10 @@ import Testing
 /// A member of a simulated quorum: a disk, and the processes that live on it one after the other.
 final class QuorumNode: QuorumPeers {
     let id: Int32
-    let disk: SimulatedDisk
+    private(set) var disk: SimulatedDisk
+    private(set) var directory: DirectoryID
+    /// The disk that was taken out last.
+    private var spare: (disk: SimulatedDisk, directory: DirectoryID)?
     unowned let simulation: QuorumSimulation
     private(set) var process: Process?
     /// While it is down: when it comes back.
@@ -29,6 +32,21 @@ final class QuorumNode: QuorumPeers {
         self.simulation = simulation
         port = UInt16(9000 + id)
         disk = SimulatedDisk(seed: seed, clock: simulation.clock)
+        directory = QuorumSimulation.directory(id)
+    }
+
+    /// Gives the node, which must be down, an empty disk.
+    func replaceDisk() {
+        spare = (disk, directory)
+        disk = SimulatedDisk(seed: simulation.generator.next(), clock: simulation.clock)
+        directory = DirectoryID(UniqueID(high: 501, low: simulation.generator.next()))
+    }
+
+    /// Puts the previous disk back, as when it was only not mounted.
+    func restoreDisk() {
+        guard let old = spare else { return }
+        spare = (disk, directory)
+        (disk, directory) = old
     }
 
     /// Where it listens; others have to know.
@@ -68,17 +86,11 @@ final class QuorumNode: QuorumPeers {
         } fail: {
             completion(.failure($0))
         }
-        if node < -1 {
-            let id = Self.settingsID(node)
-            return carry(writer.frame, to: id, at: simulation.nodes.first { $0.id == id }?.port ?? 0)
-        }
-        // A node whose address is not known is one that was configured, and has not moved.
-        let known = process?.controller.endpoint(ofVoter: node)?.port ?? UInt16(9000 + node)
-        carry(writer.frame, to: node, at: known)
+        carry(writer.frame, to: node, at: nil)
     }
 
     func ask<Request: RequestMessage>(
-        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint,
+        _ request: Request, of node: Int32, at endpoint: KRaftVoter.Endpoint?,
         completion: @escaping (Request.Response) -> Void
     ) {
         lastCorrelationID += 1
@@ -95,10 +107,16 @@ final class QuorumNode: QuorumPeers {
             let header = try ResponseHeader(parsing: bytes, apiKey: Request.apiKey, version: version)
             completion(try Request.Response(decoding: bytes, version: version, from: header.bodyPosition))
         }
-        carry(writer.frame, to: node, at: endpoint.port)
+        carry(writer.frame, to: node, at: endpoint?.port)
     }
 
-    private func carry(_ frame: [UInt8], to node: Int32, at port: UInt16) {
+    private func carry(_ frame: [UInt8], to node: Int32, at given: UInt16?) {
+        if node < -1 {
+            let id = Self.settingsID(node)
+            return carry(frame, to: id, at: simulation.nodes.first { $0.id == id }?.port ?? 0)
+        }
+        // A node whose address is not known is one that was configured, and has not moved.
+        let port = given ?? process?.controller.endpoints(ofVoter: node).first?.port ?? UInt16(9000 + node)
         if simulation.nodes.first(where: { $0.id == node })?.port != port { return }
         simulation.carry(Packet(sender: id, receiver: node, isRequest: true, bytes: frame))
     }
@@ -246,7 +264,7 @@ final class QuorumNode: QuorumPeers {
             policy.defaultPartitionCount = 1
             var configuration = ControllerConfiguration(nodeID: node.id, policy: policy)
             configuration.clusterID = "simulated"
-            configuration.directoryID = QuorumSimulation.directory(node.id)
+            configuration.directoryID = node.directory
             configuration.voters = simulation.voters
             // A node that was down for long may know only removed or moved voters, so it needs bootstrap
             // nodes.

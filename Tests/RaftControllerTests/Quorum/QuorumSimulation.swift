@@ -28,6 +28,8 @@ final class QuorumSimulation {
     private let mildness: UInt64
     /// No faults any more.
     var isCalm = false
+    /// A node that often starts with an empty disk or its previous one. No operator acts then.
+    var diskVictim: Int32?
     var checker = QuorumChecker()
     let clients: QuorumClients
     /// Optional simulated clients of sessions, leases and keys.
@@ -176,7 +178,7 @@ final class QuorumSimulation {
         try deliver()
         if happens(1, in: 700 * mildness) { fallApart() }
         if isCalm || generator.chance(1, in: 400) { blocked = [] }
-        if happens(1, in: 250) { changeVoters() }
+        if diskVictim == nil, happens(1, in: 250) { changeVoters() }
         for node in nodes where node.pausedUntil <= now { try step(node) }
         try checker.check(self)
     }
@@ -184,7 +186,10 @@ final class QuorumSimulation {
     private func step(_ node: QuorumNode) throws {
         guard let process = node.process else {
             if now >= node.restartAt {
-                if happens(1, in: 8), canMove(node) { node.port += 10 }
+                if diskVictim == nil, happens(1, in: 8), canMove(node) { node.port += 10 }
+                if diskVictim == node.id, happens(1, in: 2) {
+                    if happens(1, in: 2) { node.replaceDisk() } else { node.restoreDisk() }
+                }
                 try node.start()
             }
             return

@@ -1,0 +1,46 @@
+// A voter that was removed because its node has a new disk, and that is to be added again. It is stored in
+// the metadata log as a ConfigRecord with resource type 101, which Kafka and earlier releases ignore:
+//
+//   resourceName   name      value                                    meaning of a null value
+//   "vacancies"    node ID   the number of voters before the removal  the node is not to be added
+
+internal import Base
+internal import KafkaProtocol
+
+/// The place of a voter between the removal of its old disk and the addition of its new one.
+public struct VoterVacancy: Hashable, Sendable {
+    public let nodeID: Int32
+    /// The number of voters with this one. If the quorum has that many again, the place is taken.
+    public let voterCount: Int
+
+    fileprivate static let resourceType: Int8 = 101
+    fileprivate static let resourceName = "vacancies"
+
+    public init(nodeID: Int32, voterCount: Int) {
+        self.nodeID = nodeID
+        self.voterCount = voterCount
+    }
+
+    /// The record that stores the vacancy.
+    public var record: MetadataRecord { Self.record(nodeID, String(voterCount)) }
+
+    /// The record that ends the vacancy of a node, if it has one.
+    public static func end(of nodeID: Int32) -> MetadataRecord { record(nodeID, nil) }
+
+    private static func record(_ nodeID: Int32, _ value: String?) -> MetadataRecord {
+        .configuration(
+            ConfigRecord(
+                resourceType: resourceType, resourceName: resourceName, name: String(nodeID), value: value))
+    }
+}
+
+extension MetadataImage {
+    /// The voters that are to be added again, sorted by node ID.
+    public var voterVacancies: [VoterVacancy] {
+        configurations.foreignValues(ofType: VoterVacancy.resourceType, named: VoterVacancy.resourceName)
+            .compactMap { name, value -> VoterVacancy? in
+                guard let nodeID = Int32(name), let count = Int(value) else { return nil }
+                return VoterVacancy(nodeID: nodeID, voterCount: count)
+            }.sorted { $0.nodeID < $1.nodeID }
+    }
+}

@@ -1,0 +1,36 @@
+public import KafkaProtocol
+
+/// Finds out whether a connection has reached the node that it was opened for.
+///
+/// Addresses pass from one node to another, for example between pods, and name servers follow late. A
+/// connection to the wrong node works, so nothing else would make the link resolve the name again. Kafka and
+/// earlier releases ignore the question, and count as the right node.
+public enum NodeIdentity {
+    /// Stands for the ID of a node of another cluster, which is not revealed before authentication.
+    private static let stranger: Int64 = -1
+
+    /// The tagged fields with which a node answers those of an ApiVersions request.
+    public static func answer(
+        to request: APIVersionsRequest, nodeID: Int32, clusterID: String
+    ) -> [UnknownTaggedField] {
+        guard let asking = AskingClusterField.text(in: request.unknownTaggedFields) else { return [] }
+        return [AnsweringNodeField.make(asking == clusterID ? Int64(nodeID) : stranger)]
+    }
+
+    /// The tagged fields with which a node of this cluster asks; none for clients.
+    static func question(clusterID: String?) -> [UnknownTaggedField] {
+        clusterID.map { [AskingClusterField.make(text: $0)] } ?? []
+    }
+
+    /// Why the response is not that of the expected node; nil if it is, or does not say.
+    /// - Parameter nodeID: nil or negative if any node of the cluster will do.
+    static func mismatch(_ response: APIVersionsResponse, expecting nodeID: Int32?) -> String? {
+        guard let answering = AnsweringNodeField.read(response.unknownTaggedFields) else { return nil }
+        if answering == stranger {
+            return "a node of another cluster answers; if a node with a new disk has taken the wrong cluster "
+                + "ID, empty its directories and run dmq cluster format --cluster-id"
+        }
+        guard let nodeID, nodeID >= 0, answering != Int64(nodeID) else { return nil }
+        return "node \(answering) answers; the name is resolved again"
+    }
+}

@@ -1,0 +1,156 @@
+internal import Base
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import RaftConsensus
+internal import RecordFormat
+
+/// Makes a voter that has returned with another disk a voter again (decision 0044). On the controller's lane.
+///
+/// The node *claims* its place: it sends UpdateRaftVoter with its new directory ID until it votes. Each claim
+/// takes the leader one step further, as `VoterReplacement` decides. The leader needs no timer, and its
+/// successor needs only the `VoterVacancy` in the metadata.
+final class NewDisks {
+    private unowned let controller: Controller
+    private var replacement: VoterReplacement
+    /// When to send the next claim, in nanoseconds of the monotonic clock; nil if there is none to send.
+    private(set) var due: UInt64?
+    private var hasWarned = false
+
+    /// The nanoseconds between claims.
+    private static let pause: UInt64 = 250_000_000
+
+    init(_ controller: Controller) {
+        self.controller = controller
+        replacement = VoterReplacement(controller.quorum.member.raft)
+    }
+
+    // MARK: The node with the new disk
+
+    /// Whether `voters` has a place for this node's ID that this node does not fill.
+    func hasPlace(in voters: Quorum) -> Bool {
+        guard controller.configuration.rejoinsWithNewDisk, controller.quorum.takesPart else { return false }
+        let id = controller.configuration.nodeID
+        if let entry = voters.voter(id) { return !controller.quorum.member.isOwn(entry) }
+        return controller.image.voterVacancies.contains {
+            $0.nodeID == id && voters.voters.count < $0.voterCount
+        }
+    }
+
+    /// Begins or ends the claims. Called when voters or leader may have changed.
+    func look() {
+        let claims = controller.leaderID != nil && hasPlace(in: controller.quorum.voters)
+        due = claims ? due ?? 0 : nil
+    }
+
+    func tick(now: UInt64) {
+        guard let time = due, now >= time else { return }
+        due = now + Self.pause
+        look()
+        let configuration = controller.configuration
+        // Until the node has caught up, its voters are those of the past.
+        guard due != nil, controller.hasReachedEpoch, let leader = controller.leaderID,
+            let directory = configuration.directoryID
+        else { return }
+        warnOnce(directory)
+        let voter = KRaftVoter(
+            id: configuration.nodeID, directoryID: directory, endpoints: configuration.endpoints,
+            supportedVersions: ClusterFeature.kraftVersion.levels)
+        let request = UpdateRaftVoterRequest(
+            voter, clusterID: configuration.clusterID, epoch: controller.epoch)
+        controller.endpoint.peers?.ask(request, of: leader, at: nil) { [weak controller] response in
+            if response.errorCode == .duplicateVoter { controller?.quorum.failAsDuplicate() }
+        }
+    }
+
+    private func warnOnce(_ directory: DirectoryID) {
+        guard !hasWarned, let id = controller.quorum.voters.voter(controller.configuration.nodeID)?.key,
+            let known = id.directoryID
+        else { return }
+        hasWarned = true
+        controller.logger.log(
+            .warn, "this voter has another disk than the quorum knows",
+            [
+                LogField("directory", directory), LogField("known", DirectoryID(known)),
+                LogField("reason", "the disk is new or not mounted, or another process has this node.id"),
+                LogField("next", "the node votes again if the known disk stays silent"),
+            ])
+    }
+
+    // MARK: The leader
+
+    /// Looks at a requested change before it is carried out.
+    /// - Returns: the response to a claim, which is no change of its own; nil for other requests.
+    func intercept(_ change: QuorumChange) -> CommandRefusal? {
+        switch change {
+        case .add: return nil
+        case .remove(let id, _):
+            // An operator's removal is final. The vacancy ends first: no leader may see only the removal.
+            if vacancy(of: id) != nil { append(VoterVacancy.end(of: id)) }
+            return nil
+        case .update(let voter):
+            let key = Voter(voter).key
+            if controller.kraftVersion == 0 || controller.quorum.voters.contains(key) { return nil }
+            return handleClaim(voter)
+        }
+    }
+
+    private func vacancy(of id: Int32) -> VoterVacancy? {
+        controller.pendingImage.voterVacancies.first { $0.nodeID == id }
+    }
+
+    private func handleClaim(_ voter: KRaftVoter) -> CommandRefusal {
+        let key = Voter(voter).key
+        let notYet = CommandRefusal(.voterNotFound, "node \(voter.id) is no voter with this disk")
+        // An operator's changes go first.
+        guard controller.voterRequests.allSatisfy(\.isDone), let quorum = controller.quorum.description
+        else { return notYet }
+        let count = vacancy(of: voter.id)?.voterCount
+        switch replacement.step(for: key, vacancy: count, quorum, now: controller.quorum.now) {
+        case .wait: break
+        case .refuse:
+            return CommandRefusal(.duplicateVoter, "two processes run with node.id \(voter.id)")
+        case .remove(let old):
+            let vacancy = VoterVacancy(nodeID: voter.id, voterCount: quorum.voters.count)
+            guard let directory = old.directoryID, count == vacancy.voterCount || append(vacancy.record)
+            else { break }
+            controller.propose(.remove(id: voter.id, directoryID: DirectoryID(directory))) {
+                log("voter removed: its node has another disk", voter)
+            } completion: { _ in
+            }
+        case .add:
+            controller.propose(.add(voter)) {
+                log("voter added again with its new disk", voter)
+                append(VoterVacancy.end(of: voter.id))
+            } completion: { _ in
+            }
+        }
+        return notYet
+    }
+
+    @discardableResult
+    private func append(_ record: MetadataRecord) -> Bool {
+        controller.isActive && (try? controller.append(Decision((), records: [record])) { _ in }) != nil
+    }
+
+    private func log(_ event: StaticString, _ voter: KRaftVoter) {
+        controller.logger.log(
+            .info, event, [LogField("voter", voter.id), LogField("directory", voter.directoryID)])
+    }
+}
+
+extension QuorumDriver {
+    /// Leaves the quorum for good. Otherwise this process would take the other one's place, as voter and as
+    /// broker, the next time that the other one restarts.
+    func failAsDuplicate() {
+        guard takesPart else { return }
+        fail(
+            because: "another process runs with node.id \(member.replica.id); stop this one, and give each "
+                + "node an ID of its own")
+    }
+}
+
+extension Controller {
+    /// Whether this node has a voter's ID and a new disk, and the change that makes it a voter again is not
+    /// committed yet.
+    public var isRejoining: Bool { newDisks.hasPlace(in: quorum.voters(before: committedOffset)) }
+}
