@@ -143,7 +143,9 @@ def test_disks_are_replaced_in_turn_and_twins_change_nothing(cluster):
     leader = cluster.quorum()["leader"]
     for number, node in enumerate((leader, leader % 3 + 1)):
         listener = f"PLAINTEXT://127.0.0.{10 + number}:{cluster.port}"
-        cluster.start(node, {"listeners": listener, "advertised.listeners": listener}, name=f"twin{number}")
+        # The twin of the leader takes the leader's address for its own, as after copying the settings.
+        advertised = {"advertised.listeners": listener} if node != leader else {}
+        cluster.start(node, {"listeners": listener, **advertised}, name=f"twin{number}")
     for twin in ("twin0", "twin1"):
         wait_for(
             "the twin gives up", lambda name=twin: "another process runs with node.id" in cluster.log(name)

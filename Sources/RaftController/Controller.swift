@@ -99,6 +99,7 @@ public final class Controller {
             driver: quorum, timeSource: timeSource, logger: logger)
         quorum.messenger = endpoint
         quorum.delegate = self
+        endpoint.leaderHasOwnID = { [weak self] address in self?.newDisks.checkForTwin(at: address) }
     }
 
     // MARK: Time

@@ -15,6 +15,7 @@ final class NewDisks {
     /// When to send the next claim, in nanoseconds of the monotonic clock; nil if there is none to send.
     private(set) var due: UInt64?
     private var hasWarned = false
+    private var nextTwinCheck: UInt64 = 0
 
     /// The nanoseconds between claims.
     private static let pause: UInt64 = 250_000_000
@@ -46,25 +47,41 @@ final class NewDisks {
         guard let time = due, now >= time else { return }
         due = now + Self.pause
         look()
-        let configuration = controller.configuration
         // Until the node has caught up, its voters are those of the past.
-        guard due != nil, controller.hasReachedEpoch, let leader = controller.leaderID,
-            let directory = configuration.directoryID
-        else { return }
-        warnOnce(directory)
+        guard due != nil, controller.hasReachedEpoch, let leader = controller.leaderID else { return }
+        warnOnce()
+        claim(from: leader, at: nil)
+    }
+
+    /// Finds out whether the leader at `address`, which has this node's ID, is another process. Raft ignores
+    /// such a leader, so this node would wait without a reason in its log. If the leader was this node's
+    /// previous process, the claim reaches no leader.
+    func checkForTwin(at address: VoterEndpoint) {
+        let now = controller.timeSource.monotonicNanoseconds()
+        guard now >= nextTwinCheck, controller.endOffset == .zero || controller.quorum.ownEntry == nil else {
+            return
+        }
+        nextTwinCheck = now + Self.pause
+        let endpoint = KRaftVoter.Endpoint(name: address.name, host: address.host, port: address.port)
+        claim(from: controller.configuration.nodeID, at: endpoint)
+    }
+
+    private func claim(from leader: Int32, at endpoint: KRaftVoter.Endpoint?) {
+        let configuration = controller.configuration
+        guard let directory = configuration.directoryID, !configuration.endpoints.isEmpty else { return }
         let voter = KRaftVoter(
             id: configuration.nodeID, directoryID: directory, endpoints: configuration.endpoints,
             supportedVersions: ClusterFeature.kraftVersion.levels)
         let request = UpdateRaftVoterRequest(
             voter, clusterID: configuration.clusterID, epoch: controller.epoch)
-        controller.endpoint.peers?.ask(request, of: leader, at: nil) { [weak controller] response in
+        controller.endpoint.peers?.ask(request, of: leader, at: endpoint) { [weak controller] response in
             if response.errorCode == .duplicateVoter { controller?.quorum.failAsDuplicate() }
         }
     }
 
-    private func warnOnce(_ directory: DirectoryID) {
+    private func warnOnce() {
         guard !hasWarned, let id = controller.quorum.voters.voter(controller.configuration.nodeID)?.key,
-            let known = id.directoryID
+            let known = id.directoryID, let directory = controller.configuration.directoryID
         else { return }
         hasWarned = true
         controller.logger.log(

@@ -45,8 +45,8 @@ public final class QuorumEndpoint: QuorumMessenger {
     /// The new addresses that voters have announced while there was no leader to write them to the log, by
     /// node ID. The new address `to` is used only while the log still lists the old addresses, `from`.
     private var movedVoters: [Int32: (from: [VoterEndpoint], to: [VoterEndpoint])] = [:]
-    /// Since when other nodes have named a leader with this node's ID at another address, in nanoseconds.
-    private var twinSince: UInt64?
+    /// Called with the leader's address when a response names a leader that has this node's ID.
+    var leaderHasOwnID: (VoterEndpoint) -> Void = { _ in }
 
     private struct Waiting {
         let request: QuorumRequest
@@ -61,8 +61,6 @@ public final class QuorumEndpoint: QuorumMessenger {
     static let timeoutNanoseconds: UInt64 = 3_000_000_000
     /// The maximum number of waiting requests; more are refused. A large cluster stays well below it.
     static let maximumWaitingCount = 20_000
-    /// For so many fetch time-outs voters may still name a leader whose process has ended.
-    private static let twinTimeoutCount: UInt64 = 12
 
     init(
         wire: QuorumWire, listenerName: String?, driver: QuorumDriver, timeSource: any TimeSource,
@@ -178,23 +176,6 @@ public final class QuorumEndpoint: QuorumMessenger {
         movedVoters[moved.key.id] = (entry.endpoints, moved.endpoints)
     }
 
-    /// Detects that the leader is another process with this node's ID. Raft ignores such a leader, so this
-    /// node would wait without a reason in its log.
-    private func checkForTwin(_ leader: LeaderAddress?) {
-        guard let leader else { return }
-        let address = leader.endpoint
-        let isHere = wire.endpoints.contains { $0.host == address.host && $0.port == address.port }
-        guard leader.id == wire.nodeID, !isHere, driver.endOffset == .zero || driver.ownEntry == nil else {
-            twinSince = nil
-            return
-        }
-        let now = timeSource.monotonicNanoseconds()
-        let since = twinSince ?? now
-        twinSince = since
-        let timeout = UInt64(max(0, driver.member.raft.fetchTimeout.wholeNanoseconds))
-        if (now - since) / Self.twinTimeoutCount > timeout { driver.failAsDuplicate() }
-    }
-
     private func note(_ update: LeaderAddress?) {
         if let update, knownLeader?.isOutdone(by: update) ?? true { knownLeader = update }
     }
@@ -202,7 +183,7 @@ public final class QuorumEndpoint: QuorumMessenger {
     private func handleResponse(_ response: QuorumResponse, to request: RaftMessage) {
         let leader = LeaderAddress(response, from: request.receiver)
         note(leader)
-        checkForTwin(leader)
+        if let leader, leader.id == wire.nodeID { leaderHasOwnID(leader.endpoint) }
         do throws(QuorumWireError) {
             driver.receive(try wire.message(response, to: request))
         } catch {

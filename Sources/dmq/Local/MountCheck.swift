@@ -21,7 +21,7 @@ enum MountCheck {
 
     /// The mount point above `path` that `table` lists and `mounted` does not. Both have the format of fstab.
     static func missingMount(of path: String, table: String, mounted: String) -> String? {
-        let folder = path.split(separator: "/").map { $0.replacing(" ", with: "\\040") }
+        let folder: [Substring] = path.split(separator: "/").map { $0.replacing(" ", with: "\\040") }
         let present = mountPoints(mounted)
         let missing = mountPoints(table).first {
             !$0.isEmpty && folder.starts(with: $0) && !present.contains($0)

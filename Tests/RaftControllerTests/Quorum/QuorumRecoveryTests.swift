@@ -33,7 +33,7 @@ struct QuorumRecoveryTests {
         let survivor = simulation.nodes[seed % 2 == 0 ? 0 : 3]
         simulation.cutOff = survivor.id
         try simulation.run(2000)
-        let lost = try #require(simulation.nodes.compactMap { $0.process?.controller.endOffset }.max())
+        let lost = simulation.nodes.compactMap { $0.process?.controller.endOffset }.max() ?? .zero
         let kept = try #require(survivor.process?.controller.image)
         #expect(try #require(survivor.process?.controller.endOffset) < lost)
         stopAll(simulation)
