@@ -190,6 +190,7 @@ public final class Controller {
             own.append(Decision((), records: [.abortTransaction(AbortTransactionRecord())]))
         }
         if image.isEmpty { own.append(Decision((), records: bootstrapRecords)) }
+        own.append(Decision((), records: newDisks.endsOfFilledVacancies))
         // Add the cluster-wide min.insync.replicas if it is missing. Eligible leader replicas need it, but
         // earlier dmq releases enabled them without setting it.
         own.append(

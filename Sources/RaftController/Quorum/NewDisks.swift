@@ -111,6 +111,13 @@ final class NewDisks {
         }
     }
 
+    /// The records with which a new leader ends the vacancies that its predecessor has filled.
+    var endsOfFilledVacancies: [MetadataRecord] {
+        controller.image.voterVacancies.filter { isVoter($0) }.map { VoterVacancy.end(of: $0.nodeID) }
+    }
+
+    private func isVoter(_ vacancy: VoterVacancy) -> Bool { controller.voterIDs.contains(vacancy.nodeID) }
+
     private func vacancy(of id: Int32) -> VoterVacancy? {
         controller.pendingImage.voterVacancies.first { $0.nodeID == id }
     }
@@ -127,7 +134,10 @@ final class NewDisks {
         case .refuse:
             return CommandRefusal(.duplicateVoter, "two processes run with node.id \(voter.id)")
         case .remove(let old):
-            let vacancy = VoterVacancy(nodeID: voter.id, voterCount: quorum.voters.count)
+            // Voters that are out for the same reason count too, or their return would take this place.
+            let counts = controller.pendingImage.voterVacancies.filter { !isVoter($0) }.map(\.voterCount)
+            let vacancy = VoterVacancy(
+                nodeID: voter.id, voterCount: max(quorum.voters.count, counts.max() ?? 0))
             guard let directory = old.directoryID, count == vacancy.voterCount || append(vacancy.record)
             else { break }
             controller.propose(.remove(id: voter.id, directoryID: DirectoryID(directory))) {
