@@ -72,6 +72,7 @@ enum ServerCommand {
         }
         do {
             var configuration = try given.configuration(settings)
+            try MountCheck.run(configuration)
             let servers = ClusterIdentity.servers(configuration)
             if configuration.newClusterID == nil, !servers.isEmpty,
                 !DirectoryFormat.exists(configuration, PosixFileSystem())

@@ -53,6 +53,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     /// Writes snapshots and makes plans, so that the lane waits for neither.
     private let workers: BlockingWork
     private var lastLeaderID: Int32?
+    private var hasWarnedAboutDirectories = false
 
     var controller: Controller { quorumMember.controller }
     var image: MetadataImage { controller.image }
@@ -302,6 +303,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         if controller.kraftVersion != feed.quorum.kraftVersion || hasCaughtUp != feed.quorum.hasCaughtUp {
             updateQuorumState()
         }
+        if !hasWarnedAboutDirectories { hasWarnedAboutDirectories = warnAboutMissingDirectories() }
         membership.metadataMoved()
     }
 
