@@ -53,7 +53,7 @@ struct DiskHealthTests {
     func hang() {
         var disk = Disk()
         disk.stall(60_000)
-        #expect(disk.troubles == [.hanging] && disk.changes[0].time <= 6000)
+        #expect(disk.changes[0].trouble == .hanging && disk.changes[0].time <= 6000)
         disk.run(20_000, isOverdue: false)
         #expect(disk.troubles == [.hanging, .slow, nil])
         #expect(disk.changes.last?.time == 69_750)
