@@ -15,7 +15,8 @@ extension Controller {
         return others.count * 2 > description.voters.count
     }
 
-    /// Has the election state be written by another thread while the disk is slow or hanging. The lane then
-    /// still finds the new leader, and sends its heartbeats there.
+    /// Has the election state be written by another thread. If the disk hangs, the lane then still finds the
+    /// new leader, and sends its heartbeats there.
+    /// - Parameter submit: nil has the lane write. The only voter needs that: it leads as soon as it starts.
     public func writeElectionState(with submit: FileWorker.Submit?) { quorum.log.stateWriter.submit = submit }
 }

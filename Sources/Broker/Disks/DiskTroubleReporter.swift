@@ -34,12 +34,22 @@ final class DiskTroubleReporter: @unchecked Sendable {
                 opened.directory, timeout: timeout, threads: threads, timeSource: lane.timeSource,
                 changed: changed)
         }
-        controller.host?.controller.writeElectionState(with: core.logs.fileWorker.submit)
+        chooseElectionStateWriter()
+    }
+
+    private func chooseElectionStateWriter() {
+        guard let own = controller.host?.controller else { return }
+        if own.isOnlyVoter {
+            own.writeElectionState(with: nil)
+        } else {
+            own.writeElectionState(with: core.logs.fileWorker.submit)
+        }
     }
 
     /// Called when a monitor's verdict has changed, and each second when free space has been measured.
     func update() {
         guard let host = controller.host else { return }
+        chooseElectionStateWriter()
         if core.logs[MetadataLog.partition]?.directory.trouble == nil {
             resignations.reset()
         } else {

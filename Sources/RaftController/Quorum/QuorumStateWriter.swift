@@ -2,10 +2,10 @@ internal import Base
 internal import LogStorage
 internal import SystemIO
 
-/// Writes `quorum-state`: on the lane, which makes elections quickest, or on another thread while the disk is
-/// slow or hanging.
+/// Writes `quorum-state`: on another thread if it has one, because an election may come before a hanging disk
+/// is detected.
 final class QuorumStateWriter {
-    /// Nil: the lane always writes.
+    /// Nil: the lane writes.
     var submit: FileWorker.Submit?
     /// Whether another thread writes the file now.
     private(set) var isWriting = false
@@ -32,7 +32,7 @@ final class QuorumStateWriter {
             if case .io(let reason)? = error { directory.fail(reason) }
             done(error)
         }
-        guard let submit, directory.activity.pace != .normal else {
+        guard let submit else {
             work()
             return finish()
         }
