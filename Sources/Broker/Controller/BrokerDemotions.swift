@@ -42,7 +42,9 @@ final class BrokerDemotions {
 
     /// A heartbeat was accepted.
     func note(_ report: FaultReport, of brokerID: Int32) {
-        if judge.note(report, of: brokerID) { review() }
+        if judge.note(report, of: brokerID) { return review() }
+        // Fencing demotes a broker without any report, and that probation must end too.
+        if controller.image.brokers[brokerID]?.standing.entries.isEmpty == false { scheduleReview() }
     }
 
     private func review() {
