@@ -1,5 +1,5 @@
 // A voter that was removed because its node has a new disk, and that is to be added again. It is stored in
-// the metadata log as a ConfigRecord with resource type 101, which Kafka and earlier releases ignore:
+// the metadata log as a ConfigRecord with resource type 102, which Kafka and earlier releases ignore:
 //
 //   resourceName   name      value                                    meaning of a null value
 //   "vacancies"    node ID   the number of voters before the removal  the node is not to be added
@@ -13,7 +13,7 @@ public struct VoterVacancy: Hashable, Sendable {
     /// The number of voters with this one. If the quorum has that many again, the place is taken.
     public let voterCount: Int
 
-    fileprivate static let resourceType: Int8 = 101
+    fileprivate static let resourceType: Int8 = 102
     fileprivate static let resourceName = "vacancies"
 
     public init(nodeID: Int32, voterCount: Int) {

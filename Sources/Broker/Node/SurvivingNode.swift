@@ -32,7 +32,9 @@ public final class SurvivingNode {
         // Opening would format what is missing.
         let isFormatted = configuration.directoryPaths.allSatisfy { DirectoryFormat.exists($0, fileSystem) }
         guard isFormatted else {
-            throw Failure("a log directory of this node is empty or not mounted; check log.dirs")
+            throw Failure(
+                "a log directory of this node is empty or not mounted; mount it, or take it out of log.dirs "
+                    + "for this command")
         }
         let (store, queue): (LogStore, any AppendQueue)
         do {

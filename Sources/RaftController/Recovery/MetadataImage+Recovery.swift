@@ -62,7 +62,9 @@ extension MetadataImage {
         record.inSyncReplicas = []
         record.eligibleLeaderReplicas = eligible
         if old.leader != PartitionImage.noLeader { record.lastKnownEligibleLeaderReplicas = [old.leader] }
-        record.unknownTaggedFields = [CrashedReplicasField.make(eligible.map { CrashedReplica(nodeID: $0) })]
+        record.unknownTaggedFields =
+            [CrashedReplicasField.make(eligible.map { CrashedReplica(nodeID: $0) })]
+            + old.unknownTaggedFields.filter { $0.tag != CrashedReplicasField.tag }
         return record
     }
 }

@@ -1,5 +1,6 @@
 import Broker
 internal import ClusterTools
+import Foundation
 import SystemIO
 
 /// Keeps a node from formatting the mount point of a disk that is not mounted. It would look like a new disk
@@ -13,6 +14,9 @@ enum MountCheck {
         }
         for path in empty {
             guard let point = missingMount(of: path, table: table, mounted: mounted) else { continue }
+            // The kernel lists mount points without symbolic links, such as /mnt on systems with OSTree.
+            let resolved = URL(fileURLWithPath: point).resolvingSymlinksInPath().path
+            if mountPoints(mounted).contains(resolved.split(separator: "/")) { continue }
             throw CommandFailure(
                 "log directory \(path) is empty, and \(point) of /etc/fstab is not mounted; mount it, or "
                     + "run dmq cluster format to use the directory as it is")

@@ -115,6 +115,7 @@ enum RecoverQuorumCommand {
         }
         return [
             "node \(nodeID) is the only voter now; do not recover another node",
+            "stop all other nodes before this one starts: a running broker deletes replicas that it lacks",
             "next: start node \(nodeID) first, then the others, with empty disks or their old ones",
             "if node \(nodeID) was no voter, empty the disks of all old voters: they would not find it",
             "then run dmq cluster add-controller ID for two of them, to have three voters again",
