@@ -7,6 +7,7 @@
 //   "drains"      broker ID  "any", or the ID of the replacement     the drain has ended
 //   "filling"     broker ID  "true"                                  the broker has its share
 
+internal import Base
 internal import KafkaProtocol
 
 /// What operators have asked of the balancer, and the brokers that it is filling.

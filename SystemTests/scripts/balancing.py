@@ -8,6 +8,7 @@ and during the moves. The new broker must get its share, and no acknowledged rec
 """
 
 import argparse
+import contextlib
 import re
 import shutil
 import sys
@@ -18,7 +19,7 @@ import urllib.request
 from collections import Counter
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from brokers import CALM_QUORUM
@@ -88,8 +89,17 @@ class Scenario:
     def wait(self, what, condition):
         return wait_for(what, condition, self.options.patience)
 
+    def metadata(self):
+        """Brokers that start, or were killed, close the connection."""
+
+        def ask():
+            with contextlib.suppress(KafkaException):
+                return self.admin.list_topics(timeout=10)
+
+        return self.wait("metadata", ask)
+
     def partitions(self):
-        topics = self.admin.list_topics(timeout=self.options.patience).topics
+        topics = self.metadata().topics
         return [partition for topic in topics.values() for partition in topic.partitions.values()]
 
     def is_healthy(self):
@@ -114,7 +124,7 @@ class Scenario:
         """Fills the topic, and returns the end offset of each partition."""
         for node in self.nodes[:3]:
             node.start()
-        self.wait("three brokers", lambda: len(self.admin.list_topics(timeout=60).brokers) == 3)
+        self.wait("three brokers", lambda: len(self.metadata().brokers) == 3)
         count = self.options.partitions
         self.admin.create_topics([NewTopic(TOPIC, count, 3)])[TOPIC].result()
         # Creates __consumer_offsets.

@@ -262,8 +262,8 @@ public enum PeerPingField {
     }
 }
 
-/// In `PartitionChangeRecord`: Replaces who has chosen the replicas.
-/// In `PartitionRecord`: Who has chosen the replicas. Without the field the controller has.
+/// In `PartitionChangeRecord`: Replaces the placement of the partition.
+/// In `PartitionRecord`: Whether a user has chosen the replicas, and why the balancer moves them.
 public enum PlacementField {
     public static let tag: UInt32 = 10001
 

@@ -1,3 +1,4 @@
+internal import Base
 public import ClusterMetadata
 internal import KafkaProtocol
 public import RecordFormat
@@ -161,7 +162,7 @@ public struct RevertMoves: ControllerCommand {
             && !partition.addingReplicas.contains(where: complete.contains)
     }
 
-    /// Each old replica gets the position back that a new one has taken, so the preferred leader is as before.
+    /// Each old replica gets the position back that a new one has taken, which restores the order.
     private static func earlierReplicas(_ partition: PartitionImage) -> [Int32] {
         var leaving = partition.removingReplicas.filter { !partition.addingReplicas.contains($0) }[...]
         let placed = partition.replicas.filter { !partition.removingReplicas.contains($0) }
