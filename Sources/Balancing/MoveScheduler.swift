@@ -124,6 +124,7 @@ public struct MoveScheduler: Sendable {
         return begun
     }
 
+    /// Whether a partition still waits after a failed move.
     public func isHeld(_ partition: TopicPartition, now: Int64) -> Bool {
         !holds.isEmpty && now < holds[partition]?.endMilliseconds ?? .min
     }
