@@ -36,7 +36,11 @@ extension Finding {
         switch reason {
         case "lost-broker": task = "restore the replicas of a lost broker"
         case "drain": task = "drain a broker"
-        case "disk-space": task = "relieve a disk that fills up"
+        case "disk-space":
+            // Such a disk still works, and scripts wait for the exit status of health.
+            return Finding(
+                .advice, .partitions, "the balancer cannot relieve a disk that fills up: \(message)",
+                remedy: "dmq cluster balance")
         case "rack-spread":
             return Finding(
                 .advice, .partitions, "the balancer cannot spread replicas over the racks: \(message)",

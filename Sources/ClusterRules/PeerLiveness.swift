@@ -46,6 +46,8 @@ public struct PeerLiveness: Sendable {
         for id in active {
             var peer = before[id] ?? Peer()
             peer.silentTicks = peer.silentTicks.map { min($0 + (isLate ? 0 : 1), Self.ticksPerTimeout) } ?? 0
+            // What a peer said before it fell silent may be outdated, and it cannot take that back.
+            if peer.isSilent { peer.deposalCount = 0 }
             if !peer.isAsked { due.append(id) }
             peer.isAsked = true
             peers[id] = peer

@@ -75,7 +75,10 @@ public struct BrokerDrain: Sendable {
         let preview = registration == nil ? nil : try await Self.preview(order, admin)
         self.plan = plan
         self.preview = preview
-        targets = preview.map { Self.targets(of: $0, emptying: broker, partitions) } ?? plan.targets
+        let listed = preview.map { Self.targets(of: $0, emptying: broker, partitions) } ?? plan.targets
+        // A controller lists only so many moves.
+        let isCut = preview.map { $0.moveCount > $0.moves.count } ?? false
+        targets = isCut ? listed.merging(plan.targets) { first, _ in first } : listed
     }
 
     /// Nil without a balancer, and for a user who may look at partitions but not move them.
@@ -122,16 +125,17 @@ public struct BrokerDrain: Sendable {
 
     /// Begins the moves. A broker that runs is cordoned, unless it is being replaced: the cordon would stay
     /// in the metadata after the broker has gone.
-    public func begin() async throws(ClientError) -> Start {
+    /// - Parameter atOnce: all reassignments exist when this returns, and none is throttled. Otherwise a
+    ///   balancer begins a few at a time.
+    public func begin(atOnce: Bool = false) async throws(ClientError) -> Start {
         let cordons = isOnline && (replacement == nil || preview == nil)
         if cordons { try await Cordon.add(broker, admin) }
-        if preview != nil {
-            _ = try await admin.balance(.drain(broker: broker, replacement: replacement), moveLimit: 0)
-            return Start(refusals: [], isUndone: false)
-        }
-        let failures = try await admin.beginReassignments(targets)
+        let failures = preview == nil || atOnce ? try await admin.beginReassignments(targets) : [:]
         let isUndone = !failures.isEmpty && failures.count == targets.count && !wasCordoned
         if isUndone && cordons { try await Cordon.remove(broker, admin) }
+        if preview != nil, !isUndone {
+            _ = try await admin.balance(.drain(broker: broker, replacement: replacement), moveLimit: 0)
+        }
         return Start(refusals: failures.keys.inOrder().compactMap { failures[$0] }, isUndone: isUndone)
     }
 

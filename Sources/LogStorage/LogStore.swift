@@ -248,6 +248,16 @@ public final class LogStore: Sendable {
         }
     }
 
+    /// Ends the use of a store whose logs were not opened. A directory that a crash has left still needs
+    /// recovery afterwards.
+    /// - Parameter newPaths: the directories that were empty before.
+    public func closeUnused(newPaths: [String]) {
+        for opened in directories where !opened.wasShutDownCleanly {
+            if !newPaths.contains(opened.directory.path) { opened.noteUnclean() }
+        }
+        markCleanShutdown(brokerEpoch: cleanShutdown?.brokerEpoch ?? -1)
+    }
+
     /// Writes the checkpoints and the clean shutdown marker in each healthy directory, then unlocks all
     /// directories. The logs must be closed.
     /// - Parameter brokerEpoch: the epoch of the broker's last registration (KIP-966); -1 if it has none.

@@ -166,6 +166,11 @@ extension Balancer {
         scheduleStep()
         guard reverting.isEmpty else { return }
         for (partition, copy) in copies.running {
+            // `RevertMoves` keeps a new replica that is an eligible leader.
+            let state = image.topics.id(named: partition.topic).flatMap {
+                image.topics[$0, partition.partition]
+            }
+            if state?.eligibleLeaders.contains(where: copy.targets.contains) == true { continue }
             guard
                 let id = copy.failedReceiver(
                     now: now, stallMilliseconds: settings.stallMilliseconds, receiver)

@@ -182,8 +182,17 @@ final class Balancer: @unchecked Sendable {
         let limit = copies.limit(of: broker.id, reports.table, image, floor: settings.minimumRate, now: now)
         return ReportLoadResponse(
             wantsComplete: !reports.isCurrent(broker, nodeID: core.nodeID, now: now),
-            copyBytesPerSecond: limit ?? -1,
+            copyBytesPerSecond: knowsGrowth(ofCopiesTo: broker.id) ? limit ?? -1 : -1,
             moves: reports.takeOrders(of: broker.id, now: now))
+    }
+
+    /// Only a partition's leader knows how fast it grows. Without that, a throttle might be too low for ever.
+    private func knowsGrowth(ofCopiesTo broker: Int32) -> Bool {
+        copies.running.values.allSatisfy { copy in
+            guard copy.receivers.contains(broker), let leader = copy.leader.flatMap({ image.brokers[$0] })
+            else { return true }
+            return reports.isCurrent(leader, nodeID: core.nodeID, now: now)
+        }
     }
 
     // MARK: Planning

@@ -196,6 +196,8 @@ enum MetadataHandler {
             context.sendAwayIfStuck(
                 withholdsLeader: leaders.contains(PartitionImage.noLeader),
                 namesThisBroker: leaders.contains(context.core.nodeID))
+        } else {
+            (context.connection.context as? ConnectionState)?.lacksLeadersSince = nil
         }
         context.respond(response, pausingAtLeast: milliseconds)
     }

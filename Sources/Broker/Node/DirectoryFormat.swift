@@ -25,12 +25,13 @@ public enum DirectoryFormat {
         var stores = configuration.logStore
         stores.clusterID = clusterID
         for (path, id) in zip(configuration.directoryPaths, directoryIDs) { stores.directoryIDs[path] = id }
+        let newPaths = configuration.directoryPaths.filter { !exists($0, fileSystem) }
         let store = try LogStore(
             stores, fileSystem: fileSystem, timeSource: timeSource, logger: logger, newID: newID)
         if !users.isEmpty || configuration.initialFeatures != nil && !hasMetadata(configuration, fileSystem) {
             try write(users, configuration, fileSystem, timeSource)
         }
-        store.markCleanShutdown()
+        store.closeUnused(newPaths: newPaths)
         return store.clusterID
     }
 

@@ -54,7 +54,7 @@ enum BrokerCommand {
                 summary: "Cordons a broker, dead or alive, and moves all its replicas to others.",
                 options: [
                     CommandOption("dry-run", .flag, summary: "show the moves, and change nothing"),
-                    CommandOption("no-wait", .flag, summary: "end when the moves have begun"),
+                    CommandOption("no-wait", .flag, summary: "begin all moves at once, unthrottled, and end"),
                 ],
                 arguments: CommandArguments("ID", count: 1...1, "node ID of the broker"),
                 examples: [

@@ -89,7 +89,8 @@ struct DrainRun {
 
     /// - Parameter leftCount: the number of partitions that stay on the broker.
     private func carryOut(_ drain: BrokerDrain, leftCount: Int) async throws -> Bool {
-        let start = try await drain.begin()
+        // Scripts that do not wait here watch the list of reassignments instead, until it is empty.
+        let start = try await drain.begin(atOnce: command.flag("no-wait"))
         for error in start.refusals { Program.complain("\(error)") }
         if start.isUndone {
             Program.complain("nothing was moved; broker \(broker) takes new replicas as before")

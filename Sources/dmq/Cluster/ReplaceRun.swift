@@ -106,6 +106,10 @@ struct ReplaceRun {
     }
 
     private func check(_ drain: BrokerDrain) throws {
+        if drain.preview?.state == .paused, !drain.plan.targets.isEmpty {
+            throw CommandFailure(
+                "nothing was changed: the balancer is paused; run dmq cluster balance --resume")
+        }
         let stayingCount = DrainRun.complainAboutStayingPartitions(of: drain)
         if !drain.plan.leaderless.isEmpty {
             throw CommandFailure(
@@ -152,6 +156,12 @@ struct ReplaceRun {
         let start = try await drain.begin()
         if let refusal = start.refusals.first { throw refusal }
         try await DrainRun.wait(for: drain, of: old, atMost: command.longWait)
+        // Without a balancer the wait also ends when somebody cancels the reassignments.
+        let leftCount = try await admin.describeTopics().values.map { try $0.get() }.replicaCount(on: old)
+        if leftCount > 0 {
+            throw CommandFailure(
+                "broker \(old) still has \(counted(leftCount, "replica")); run this command again")
+        }
         try tell("drained", "broker \(old) has no replicas")
     }
 
