@@ -166,4 +166,16 @@ struct PeerLivenessTests {
         }
         #expect(seen == [false, false, false, true, false])
     }
+
+    @Test("the word of a peer that has fallen silent deposes no longer")
+    func deposedBySilentPeer() {
+        var liveness = PeerLiveness()
+        for _ in 0..<2 {
+            _ = liveness.tick([2], isLate: false)
+            liveness.note(.answered(knowsSuccessors: true), of: 2)
+        }
+        #expect(liveness.isDeposed)
+        for _ in 0..<4 { _ = liveness.tick([2], isLate: false) }
+        #expect(!liveness.isDeposed)
+    }
 }

@@ -1,6 +1,6 @@
 internal import Base
 
-/// Evens out one load by moving items between bins: the largest first, each to the lightest bin that takes it.
+/// Evens out one load by moving items between bins: the largest first, each to the lightest possible bin.
 ///
 /// It begins for bins outside the gauge's band, and goes on to half of the band, so that a little noise does
 /// not start it again. Each move leaves its target clearly lighter than its source was: to take it back, the

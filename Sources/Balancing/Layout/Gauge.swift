@@ -28,7 +28,7 @@ struct Gauge {
     }
 
     /// Fixes the band around the mean of the current values.
-    /// - Parameter floor: the least slack, so that differences that nobody would notice move nothing.
+    /// - Parameter floor: the least slack, so that negligible differences cause no moves.
     mutating func setBand(share: Double, floor: Double) {
         mean = members.reduce(0) { $0 + values[$1] } / Double(max(members.count, 1))
         slack = max(mean * share, floor)
@@ -38,8 +38,8 @@ struct Gauge {
     func isBelowBand(_ bin: Int) -> Bool { values[bin] < mean - slack }
     var isBalanced: Bool { !members.contains { isAboveBand($0) || isBelowBand($0) } }
 
-    /// Whether a move for a goal of lower priority clearly narrows the gap between its bins, or leaves both well
-    /// within the band.
+    /// Whether a move for a goal of lower priority clearly narrows the gap between its bins, or leaves both
+    /// well within the band.
     func allows(_ weight: Double, from source: Int, to target: Int) -> Bool {
         let (left, reached) = (values[source] - weight, values[target] + weight)
         let room = slack * Self.lentShare

@@ -156,7 +156,7 @@ struct ReplaceRun {
         let start = try await drain.begin()
         if let refusal = start.refusals.first { throw refusal }
         try await DrainRun.wait(for: drain, of: old, atMost: command.longWait)
-        // Without a balancer the wait also ends when somebody cancels the reassignments.
+        // Without a balancer the wait also ends when the reassignments are cancelled.
         let leftCount = try await admin.describeTopics().values.map { try $0.get() }.replicaCount(on: old)
         if leftCount > 0 {
             throw CommandFailure(
