@@ -28,7 +28,8 @@ enum RecoverQuorumCommand {
         ])
 
     static func run(_ command: ParsedCommand) async throws -> Int32 {
-        let configuration = try ServerSettings.configuration(try ServerSettings(command).values().values)
+        let given = try ServerSettings(command)
+        let configuration = try given.configuration(try given.values().values)
         let node = try SurvivingNode(
             configuration, fileSystem: PosixFileSystem(), timeSource: SystemClock(),
             logger: Logger(component: "dmq", minimumLevel: .error, sink: StandardErrorLog()))
