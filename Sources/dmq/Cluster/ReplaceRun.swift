@@ -106,10 +106,6 @@ struct ReplaceRun {
     }
 
     private func check(_ drain: BrokerDrain) throws {
-        if drain.preview?.state == .paused, !drain.plan.targets.isEmpty {
-            throw CommandFailure(
-                "nothing was changed: the balancer is paused; run dmq cluster balance --resume")
-        }
         let stayingCount = DrainRun.complainAboutStayingPartitions(of: drain)
         if !drain.plan.leaderless.isEmpty {
             throw CommandFailure(
