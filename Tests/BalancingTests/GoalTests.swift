@@ -28,6 +28,16 @@ struct FillingTests {
         #expect(cluster.copies.count == cluster.replicaCounts()[3])
     }
 
+    @Test func copiesBringANewBrokerNoMoreThanItsShareOfLeaders() {
+        var cluster = ModelCluster(brokerCount: 3)
+        cluster.addTopic("events", partitions: 24)
+        let new = cluster.addBroker()
+        let moves = cluster.plan().moves
+        #expect(moves.count == 18)
+        let ledCount = moves.filter { $0.replicas.first == new }.count
+        #expect(ledCount == 6)
+    }
+
     @Test func topicsWithOnePartitionAreSharedToo() {
         var cluster = ModelCluster(brokerCount: 3)
         for topic in 0..<40 { cluster.addTopic("topic-\(topic)", partitions: 1) }

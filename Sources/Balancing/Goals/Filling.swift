@@ -127,13 +127,14 @@ struct Filling {
     private func donation(of partition: Int, to receiver: Int, _ layout: Layout, urge: (Int) -> Int?) -> Int?
     {
         guard layout.partitions[partition].isFree, !layout.holds(receiver, partition) else { return nil }
-        var best: (replica: Int, rank: (Int, Int))?
+        var best: (replica: Int, rank: (Int, Int, Int))?
         for replica in layout.partitions[partition].replicas {
             let donor = layout.replicas[replica].broker
             guard hasMore(donor, than: receiver, layout),
                 layout.keepsRackSpread(partition, moving: replica, to: receiver), let urge = urge(donor)
             else { continue }
-            let rank = (urge, layout.replicaCounts[donor])
+            let leadership = leaderRank(partition, from: donor, to: receiver, layout)
+            let rank = (urge, layout.replicaCounts[donor], leadership)
             guard best.map({ rank > $0.rank }) ?? true,
                 layout.mayCopy(partition, replica, to: receiver, diskLimit: diskLimit),
                 layout.keepsLoad(partition, from: donor, to: receiver)
@@ -141,6 +142,13 @@ struct Filling {
             best = (replica, rank)
         }
         return best?.replica
+    }
+
+    /// Decides between donors that are equal otherwise. The copy of a preferred leader takes the leadership
+    /// along, which is welcome only until the receiver leads as many partitions as the donor.
+    private func leaderRank(_ partition: Int, from donor: Int, to receiver: Int, _ layout: Layout) -> Int {
+        guard layout.preferredLeader(of: partition) == donor else { return 0 }
+        return layout.leaderCounts[donor] - layout.leaderCounts[receiver] >= 2 ? 1 : -1
     }
 
     private func hasMore(_ donor: Int, than receiver: Int, _ layout: Layout) -> Bool {
