@@ -45,15 +45,17 @@ struct BrokerFigures {
                 }
                 brokers[id] = row
             }
-            plan(1, Self.staying(partition), byteCount: byteCount)
+            plan(1, Self.staying(partition), of: partition, entry)
         }
     }
 
     mutating func count(_ entry: MoveScheduler.Entry) {
         let name = entry.move.partition
-        guard let partition = survey.image.topics[name.topic]?.partitions[Int(name.partition)] else { return }
-        plan(-1, Self.staying(partition), byteCount: entry.byteCount ?? 0)
-        plan(1, entry.move.replicas, byteCount: entry.byteCount ?? 0)
+        guard let topic = survey.image.topics[name.topic] else { return }
+        let partition = topic.partitions[Int(name.partition)]
+        let load = survey.reports.table[topic.id, name.partition]
+        plan(-1, Self.staying(partition), of: partition, load)
+        plan(1, entry.move.replicas, of: partition, load)
     }
 
     private subscript(id: Int32) -> BalanceResponse.Broker {
@@ -65,8 +67,14 @@ struct BrokerFigures {
         return removing.isEmpty ? partition.replicas : partition.replicas.filter { !removing.contains($0) }
     }
 
-    private mutating func plan(_ sign: Int32, _ replicas: [Int32], byteCount: Int64) {
+    private mutating func plan(
+        _ sign: Int32, _ replicas: [Int32], of partition: PartitionImage, _ load: LoadTable.Entry
+    ) {
+        let fullCount: Int64 = load.byteCount(leader: partition.leader) ?? 0
         for id in replicas {
+            // Brokers report at different moments. A replica that stays must not seem to change its size.
+            let isThere = partition.replicas.contains(id) && !partition.addingReplicas.contains(id)
+            let byteCount: Int64 = isThere ? (load[id]?.byteCount ?? fullCount) : fullCount
             var row = self[id]
             row.plannedReplicaCount += sign
             if id == replicas.first { row.plannedLeaderCount += sign }
