@@ -118,7 +118,7 @@ final class ClusterSimulation {
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
-        var all = settings.merging(compaction) { $1 }.merging(planner.levels.settings) { $1 }
+        var all = settings.merging(changes) { $1 }.merging(planner.levels.settings) { $1 }
         all.merge(ownSettings(id)) { $1 }
         for (name, value) in settingChanges { all[name] = value }
         return all.sorted { $0.key < $1.key }.map { (key: $0.key, value: $0.value) }
