@@ -390,3 +390,18 @@ def test_a_new_broker_is_filled_where_nodes_authenticate_each_other(system, prot
             wait_for("the sizes of all brokers", has_all_reports)
     assert len(moves(system, "new-broker")) == 6
     assert not log_lines(system, "AUTHORIZATION_FAILED")
+
+
+@pytest.mark.seconds(10)
+def test_an_excluded_topic_stays_where_it_is_until_it_is_included_again(system):
+    cluster = Cluster(system, QUICK)
+    create_events(cluster, 8, 3)
+    cluster.dmq("config", "set", "--topic", "events", "dmq.balancer.exclude=true")
+    cluster.dmq("topic", "create", "others", "--partitions", 8, "--replicas", 3)
+    before = replicas(cluster)
+    cluster.start(4)
+    wait_for("the other topic", lambda: any(4 in one["replicas"] for one in cluster.partitions("others")))
+    wait_for("the end of the moves", lambda: cluster.balance()["state"] != "moving")
+    assert replicas(cluster) == before
+    cluster.dmq("config", "set", "--topic", "events", "dmq.balancer.exclude=false")
+    wait_for("the topic", lambda: any(4 in one for one in replicas(cluster)))

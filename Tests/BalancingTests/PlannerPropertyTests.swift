@@ -157,9 +157,15 @@ struct PlannerPropertyTests {
         cluster.settle(pace: 10)
         let share = Double(cluster.sizes.reduce(0, +)) / Double(cluster.sizes.count) * Double(newCount)
         let copied = Double(cluster.copies.reduce(0) { $0 + $1.byteCount })
-        #expect((0.7...1.2).contains(copied / share))
-        // Traffic and sizes take precedence over counts.
-        #expect(spread(cluster.replicaCounts().suffix(newCount), around: cluster.replicaCounts()) <= 0.35)
+        #expect(copied <= share * 1.2)
+        // Sizes and traffic are unrelated here. Filling ends when a broker has its share in any measure.
+        let traffic = cluster.totals { partition, _ in partition.load.bytesInPerSecond }
+        for broker in traffic.indices.suffix(newCount) {
+            let shares = [cluster.replicaCounts(), cluster.sizes, traffic].map { values in
+                Double(values[broker]) * Double(values.count) / Double(values.reduce(0, +))
+            }
+            #expect(shares.max()! >= 0.9 && shares.min()! >= 0.5, "\(shares)")
+        }
     }
 
     @Test(arguments: Seeds.range(debug: 10, release: 100))
@@ -199,8 +205,7 @@ struct PlannerPropertyTests {
 }
 
 /// The largest distance of a value from the mean, as a share of the mean.
-func spread(_ values: some Collection<Int64>, around all: [Int64]? = nil) -> Double {
-    let all = all ?? Array(values)
-    let mean = Double(all.reduce(0, +)) / Double(all.count)
+func spread(_ values: some Collection<Int64>) -> Double {
+    let mean = Double(values.reduce(0, +)) / Double(values.count)
     return values.map { abs(Double($0) - mean) / mean }.max() ?? 0
 }

@@ -64,12 +64,19 @@ struct DynamicSettingTests {
         "leader.replication.throttled.rate": Values("1000", "2000"),
         "follower.replication.throttled.rate": Values("1000", "2000"),
         "replica.alter.log.dirs.io.max.bytes.per.second": Values("1000", "2000"),
+        "dmq.balancer.enable": Values("false", "false"),
+        "dmq.balancer.load.copies.enable": Values("true", "true"),
+        "dmq.balancer.lost.broker.ms": Values("1000", "2000"),
+        "dmq.balancer.delay.ms": Values("1000", "2000"),
+        "dmq.balancer.load.window.ms": Values("100000", "200000"),
+        "dmq.balancer.stall.ms": Values("1000", "2000"), "dmq.balancer.copies.per.broker": Values("1", "2"),
+        "dmq.balancer.min.bytes.per.second": Values("1000", "2000"),
     ]
 
     /// Of topics, and told by the controller or another node only.
     private static let elsewhere = [
         "unclean.leader.election.enable", "leader.replication.throttled.replicas",
-        "follower.replication.throttled.replicas",
+        "follower.replication.throttled.replicas", "dmq.balancer.exclude",
     ]
 
     private static let partition = TopicPartition(topic: "events", partition: 0)
@@ -99,6 +106,7 @@ struct DynamicSettingTests {
                 if let cleaner = settings.cleaner {
                     lines.append("cleaner \(cleaner.threadCount) \(cleaner.cleaner.configuration)")
                 }
+                if let balancer = lane.controller.host?.balancer { lines.append("\(balancer.settings)") }
                 if let policy = lane.controller.host?.controller.policy {
                     lines.append("\(policy.allowsUncleanLeaders)")
                 }

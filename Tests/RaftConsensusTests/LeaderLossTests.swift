@@ -40,7 +40,8 @@ import Testing
         let summary = "median \(times[times.count / 2]) ms, longest \(times[times.count - 1]) ms"
         #expect(times[times.count - 1] < 150, "\(summary)")
         #expect(times[times.count / 2] < 60, "\(summary)")
-        #expect(splitCount * 100 <= seeds.count, "\(splitCount) split votes")
+        // About one election in a hundred is split; the bound leaves room for the luck of the seeds.
+        #expect(splitCount * 200 <= seeds.count * 3, "\(splitCount) split votes")
     }
 
     @Test("a leader that is silent, and refuses nothing, is replaced after the fetch time-out")

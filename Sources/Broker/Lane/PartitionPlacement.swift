@@ -17,6 +17,8 @@ struct PartitionPlacement: Sendable {
 
     init(laneCount: Int) { self.laneCount = laneCount }
 
+    /// Inlined, so that the table is not even retained while no partition has moved.
+    @inline(__always)
     func lane(of partition: TopicPartition) -> Int {
         if laneCount == 1 { return 0 }
         let hash = Self.hash(partition)
@@ -37,7 +39,6 @@ struct PartitionPlacement: Sendable {
 
     private static func bit(_ hash: UInt64) -> UInt64 { 1 &<< (hash % 64) }
 
-    @inline(__always)
     private static func hash(_ partition: TopicPartition) -> UInt64 {
         // FNV-1a.
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325

@@ -136,8 +136,8 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
     private func answer() {
         if produce.isAnswered { return }
         produce.isAnswered = true
-        let (context, core) = (context, broker.core)
-        if let timer = produce.timer.take() { core.lane.cancel(timer) }
+        let context = context
+        if let timer = produce.timer.take() { broker.core.lane.cancel(timer) }
         let hasTimedOut = produce.pendingBatchCount > 0
         if hasTimedOut || !produce.isAcknowledged {
             answerEach(context)
@@ -146,9 +146,9 @@ final class ProduceOperation: TimerHandler, @unchecked Sendable {
         } else {
             acknowledge(context)
         }
-        core.metrics.noteProduced(arrival: context.arrival)
+        broker.core.metrics.noteProduced(arrival: context.arrival)
         if produce.options.acks != .none && !hasTimedOut {
-            produce.waits.note(in: core.metrics, arrival: context.arrival)
+            produce.waits.note(in: broker.core.metrics, arrival: context.arrival)
         }
         retire(context)
     }

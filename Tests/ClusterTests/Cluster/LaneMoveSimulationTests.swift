@@ -22,8 +22,11 @@ struct LaneMoveSimulationTests {
         for seed in Seeds.range(1, cost: 10) {
             let lines = try run(seed, [.moveLane])
             #expect(countMoves(lines) > 10, "seed \(seed)")
-            // The trace has a line for each decision about a partition, and the first one is its creation.
-            #expect(lines.count { $0.contains("events-") && $0.contains(": leader ") } == 3, "seed \(seed)")
+            // The trace has a line for each decision about a partition. The first ones set it up.
+            func isDecision(_ line: String) -> Bool { line.contains("events-") && line.contains(": leader ") }
+            let setUp = lines.prefix { !$0.contains("partition moved to another lane") }
+            #expect(setUp.count(where: isDecision) >= 3, "seed \(seed)")
+            #expect(lines.dropFirst(setUp.count).filter(isDecision) == [], "seed \(seed)")
         }
     }
 
