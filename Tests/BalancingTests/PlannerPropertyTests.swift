@@ -161,10 +161,13 @@ struct PlannerPropertyTests {
         // Sizes and traffic are unrelated here. Filling ends when a broker has its share in any measure.
         let traffic = cluster.totals { partition, _ in partition.load.bytesInPerSecond }
         for broker in traffic.indices.suffix(newCount) {
-            let shares = [cluster.replicaCounts(), cluster.sizes, traffic].map { values in
-                Double(values[broker]) * Double(values.count) / Double(values.reduce(0, +))
+            let measures: [[Int64]] = [cluster.replicaCounts(), cluster.sizes, traffic]
+            let shares = measures.map { (values: [Int64]) -> Double in
+                let total: Int64 = values.reduce(0, +)
+                return Double(values[broker] * Int64(values.count)) / Double(total)
             }
-            #expect(shares.max()! >= 0.9 && shares.min()! >= 0.5, "\(shares)")
+            #expect(shares.max()! >= 0.9, "\(shares)")
+            #expect(shares.min()! >= 0.5, "\(shares)")
         }
     }
 
