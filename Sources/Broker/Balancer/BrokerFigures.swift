@@ -90,8 +90,13 @@ struct BrokerFigures {
             let isLost = settings.lostMilliseconds.map { milliseconds >= $0 } ?? false
             return (isLost ? .lost : .absent, "absent for \(BlockerText.text(milliseconds: milliseconds))")
         }
+        var probation: String?
         if let demotions = survey.demotions[broker.id], !demotions.isEmpty {
-            return (.demoted, demotions.map { text($0, of: broker.id) }.joined(separator: "; "))
+            let causes = demotions.map { text($0, of: broker.id) }.joined(separator: "; ")
+            let entries = survey.image.brokers[broker.id]?.standing.entries ?? []
+            if entries.contains(where: { $0.phase != .onProbation }) { return (.demoted, causes) }
+            // It replicates like any other again, so health has nothing to report.
+            probation = "leads again after its probation: \(causes)"
         }
         switch broker.drain {
         case .to(let id): return (.draining, "its replicas go to broker \(id)")
@@ -99,7 +104,7 @@ struct BrokerFigures {
         case nil: break
         }
         if survey.avoided.contains(broker.id) { return (.cordoned, "a copy to it has stalled recently") }
-        return (broker.isCordoned ? .cordoned : isFilling ? .filling : .active, nil)
+        return (broker.isCordoned ? .cordoned : isFilling ? .filling : .active, probation)
     }
 
     private func text(_ demotion: Demotion, of broker: Int32) -> String {
