@@ -65,16 +65,19 @@ class Cluster:
     def data(self, node):
         return self.system.folder / f"node-{node}"
 
+    def settings_of(self, node):
+        own = {"node.id": node, "listeners": f"PLAINTEXT://{self.addresses[node]}"}
+        if node in self.founders:
+            own["controller.quorum.voters"] = ",".join(
+                f"{one}@{self.addresses[one]}" for one in self.founders
+            )
+        else:
+            own["controller.quorum.bootstrap.servers"] = self.addresses[1]
+        return {**self.settings, **own}
+
     def start(self, *nodes, waits=True):
         for node in nodes:
-            own = {"node.id": node, "listeners": f"PLAINTEXT://{self.addresses[node]}"}
-            if node in self.founders:
-                own["controller.quorum.voters"] = ",".join(
-                    f"{one}@{self.addresses[one]}" for one in self.founders
-                )
-            else:
-                own["controller.quorum.bootstrap.servers"] = self.addresses[1]
-            self.running[node] = self.system.start_broker({**self.settings, **own}, self.data(node))
+            self.running[node] = self.system.start_broker(self.settings_of(node), self.data(node))
         for node in nodes if waits else ():
             wait_for(f"node {node}", lambda node=node: self.is_ready(node))
 
