@@ -27,8 +27,9 @@ def run_checks(report: Report, time_limit: float | None) -> None:
     """The quickest come first."""
     report.add([_result_of("ruff", [_LINTERS / "ruff", "check", "--quiet"])])
     report.add([_result_of("mypy", [_LINTERS / "mypy"])])
-    runner = [sys.executable, "-B", "-m", "unittest", "discover", "--start-directory", "tools/testing"]
-    report.add([_result_of("test-runner", runner)])
+    discover = [sys.executable, "-B", "-m", "unittest", "discover", "--start-directory"]
+    report.add([_result_of("test-runner", [*discover, "tools/testing"])])
+    report.add([_result_of("benchmark-report", [*discover, "tools/benchmark_report", "-t", "tools"])])
     scripts = _new_javascript_files()
     if scripts and run_step(report, "install", ["tools/install", "--without-libraries", "eslint"]):
         # Only Debian's own build of Node.js finds Debian's modules by itself.

@@ -1,0 +1,193 @@
+"""The generated blocks of the pages: which commands each needs, and which of their figures it shows."""
+
+import re
+from collections.abc import Callable, Iterable
+
+from .measurements import Comparison, Figure, Measurements
+from .pages import number, table
+
+_BULK = "--total-bytes 512MiB --repeat 3"
+_SHORT = "--duration 2s --repeat 3 --touch-bytes 0"
+KEYED_AT_RATE = "broker keyed --pace rate --repeat 1"
+KEYED_UNLIMITED = "broker keyed --pace unlimited --repeat 1"
+_SYNCED = f"broker produce --durability synced --in-flight 64 {_BULK}"
+_REPLICATED = f"broker replication-cost --durability synced --in-flight 64 {_BULK}"
+_START = f"broker start {_SHORT}"
+_FAILOVER = "broker replication-partitions --duration 5s --repeat 1 --touch-bytes 0"
+
+# The name and unit of a figure of dmq-bench.
+Metric = tuple[str, str]
+THROUGHPUT: Metric = ("throughput", "MB/s")
+P50: Metric = ("acknowledged p50", "ms")
+_P99: Metric = ("acknowledged p99", "ms")
+_WORST_P99: Metric = ("acknowledged p99, worst second", "ms")
+_CPU: Metric = ("CPU", "s/GB")
+_CORE_SHARE: Metric = ("CPU", "% of a core")
+_MEMORY: Metric = ("resident memory", "MiB")
+_START_TIME: Metric = ("start to metadata", "ms")
+_TAKEOVER: Metric = ("leaders moved, broker killed", "ms")
+
+
+def _cells(figure: Figure) -> list[str]:
+    return [number(figure.value), number(figure.baseline), number(figure.ratio)]
+
+
+def _beside(ours: str, baseline: str, loads: Iterable[tuple[str, Comparison, list[Metric]]]) -> str:
+    """A table with a row for each metric of each load."""
+    rows = [
+        [load if index == 0 else "", f"{name}, {unit.replace('us', 'µs')}", *_cells(run.figure(name, unit))]
+        for load, run, metrics in loads
+        for index, (name, unit) in enumerate(metrics)
+    ]
+    return table(["load", "figure", ours, baseline, "ratio"], rows, text_columns=2)
+
+
+def _counts(run: Comparison, *settings: str) -> list[str]:
+    return [f"{int(run.settings[name]):,}" for name in settings]
+
+
+def _keyed_at_rate(measured: Measurements) -> str:
+    header = ["nodes", "records/s", "partitions", "p50", "page cache", "ratio", "p99", "page cache", "ratio"]
+    rows = [
+        _counts(run, "nodes", "rate", "partitions")
+        + _cells(run.figure(*P50))
+        + _cells(run.figure(*_P99))
+        + [number(run.figure(*_WORST_P99).value), number(run.figure(*P50).references.get("C journal"))]
+        for run in measured.comparisons(KEYED_AT_RATE)
+    ]
+    return table([*header, "worst second", "C journal, p50"], rows, text_columns=0)
+
+
+def _keyed_unlimited(measured: Measurements) -> str:
+    header = ["nodes", "partitions", "MB/s", "page cache", "ratio", "CPU, s/GB", "page cache", "ratio"]
+    rows = [
+        _counts(run, "nodes", "partitions") + _cells(run.figure(*THROUGHPUT)) + _cells(run.figure(*_CPU))
+        for run in measured.comparisons(KEYED_UNLIMITED)
+    ]
+    return table(header, rows, text_columns=0)
+
+
+def _backfill(measured: Measurements) -> str:
+    run = measured.comparison("broker backfill --repeat 1")
+    loads = [
+        ("producer, 1,000 records/s", run, [P50, _P99, _WORST_P99]),
+        ("its consumer", run, [("tail consumer p99", "ms")]),
+        ("backfill", run, [("backfill", "MB/s")]),
+    ]
+    return _beside("with a backfill", "without", loads)
+
+
+def _broker(measured: Measurements) -> str:
+    bulk, latency = [THROUGHPUT, _CPU], [P50, _P99]
+    loads = [
+        ("produce, synced", _SYNCED, bulk),
+        ("produce, page cache", f"broker produce {_BULK}", bulk),
+        ("the same with 100 B records", f"broker produce --record-bytes 100 {_BULK}", bulk),
+        ("consume", f"broker consume {_BULK}", bulk),
+        ("1,000 single records/s, synced", f"broker latency --durability synced {_SHORT}", latency),
+        ("the same, page cache", f"broker latency {_SHORT}", latency),
+        ("empty and idle", _START, [_START_TIME, _MEMORY, _CORE_SHARE]),
+    ]
+    return _beside("dmq", "C", [(load, measured.comparison(line), shown) for load, line, shown in loads])
+
+
+def _replication(measured: Measurements) -> str:
+    large, small = measured.comparisons(_REPLICATED)
+    single = measured.comparison(f"broker replication-latency --durability synced {_SHORT}")
+    loads = [
+        ("batches of 600 KiB", large, [THROUGHPUT, _CPU, _MEMORY]),
+        ("batches of 64 KiB", small, [THROUGHPUT, _CPU]),
+        ("1,000 single records/s", single, [P50, _P99, ("CPU per record", "us")]),
+    ]
+    return _beside("three nodes", "one node", loads)
+
+
+def _partitions(measured: Measurements) -> str:
+    restart = "broker restart --duration 2s --repeat 1 --touch-bytes 0"
+    filled = f"{restart} --stored-partitions 1000 --stored-batches 1"
+    starts = [_START_TIME, ("start after SIGKILL", "ms"), _MEMORY]
+    failover = [_CORE_SHARE, _TAKEOVER, ("leaders moved, controller killed", "ms")]
+    loads = [
+        ("one node, 1,000 partitions with records", measured.comparison(filled), starts),
+        ("one node, 10,000 empty partitions", measured.comparison(restart), [*starts, _CORE_SHARE]),
+        ("three idle nodes, 2,000 partitions", measured.comparison(_FAILOVER), failover),
+    ]
+    return _beside("many partitions", "6 partitions", loads)
+
+
+def _planner(measured: Measurements) -> str:
+    plans = re.findall(r"(.+): (\d+) moves, median (\d+) ms", measured.text("planner"))
+    rows = [[situation, f"{int(moves):,}", f"{int(time):,}"] for situation, moves, time in plans]
+    return table(["situation", "moves", "time, ms"], rows)
+
+
+def _tls(measured: Measurements) -> str:
+    runs = [run for run in measured.objects("tls --duration 2s") if "MB/s" in run]
+    cost = "s/GB of the broker's CPU time"
+    rows = [[run["benchmark"], number(run["MB/s"]), number(run.get(cost))] for run in runs]
+    return table(["load", "MB/s", "CPU, s/GB"], rows)
+
+
+def _storage(measured: Measurements) -> str:
+    runs = {run.title: run for run in measured.comparisons(f"storage all {_BULK}")}
+    loads = [
+        ("append, page cache", runs["append, page-cache"], [THROUGHPUT, _CPU]),
+        ("append, synced, 64 appenders", runs["append, synced"], [THROUGHPUT, _CPU]),
+        ("read with sendfile", runs["read"], [THROUGHPUT]),
+        ("recover after a crash", runs["recover"], [THROUGHPUT]),
+        ("look up an offset", runs["lookup"], [("time per operation", "ns")]),
+        ("open 1,000 segments", runs["open"], [("time", "ms")]),
+    ]
+    return _beside("dmq", "C", loads)
+
+
+def _requests(measured: Measurements) -> str:
+    rows = [
+        [run["request"], run["batch"], str(run["partitions"]), number(run["instructions"])]
+        + [f"{run['allocations']:.0f}"]
+        for run in measured.objects("broker requests")
+        if run["request"] in ("produce", "fetch") and run["batch"] != "16 KiB"
+    ]
+    return table(["request", "batch", "partitions", "instructions", "allocations"], rows, text_columns=2)
+
+
+def _headline(measured: Measurements) -> str:
+    def value(run: Comparison, metric: Metric) -> str:
+        return f"{number(run.figure(*metric).value)} {metric[1]}"
+
+    bulk = [
+        ("batches of 64 KiB", "1", measured.comparison(_SYNCED)),
+        ("batches of 600 KiB", "3", measured.comparisons(_REPLICATED)[0]),
+    ]
+    rows = [
+        [load, replicas, run.settings["partitions"], f"{value(run, THROUGHPUT)}, CPU {value(run, _CPU)}"]
+        for load, replicas, run in bulk
+    ]
+    rows += [
+        [f"{int(run.settings['rate']):,} keyed records/s, 5 ms linger", *_counts(run, "nodes", "partitions")]
+        + [f"p50 {value(run, P50)}, p99 {value(run, _P99)}"]
+        for run in measured.comparisons(KEYED_AT_RATE)
+        if run.settings["partitions"] != "6"
+    ]
+    start = measured.comparison(_START)
+    return (
+        f"{table(['load', 'replicas', 'partitions', 'result'], rows, text_columns=4)}\n\n"
+        f"An empty broker starts in {value(start, _START_TIME)} and uses {value(start, _MEMORY)} of memory.\n"
+        f"Brokers and load share one disk and {measured.machine}."
+    )
+
+
+BLOCKS: dict[str, Callable[[Measurements], str]] = {
+    "machine": lambda measured: f"Machine: {measured.machine}.",
+    "keyed-at-rate": _keyed_at_rate,
+    "keyed-unlimited": _keyed_unlimited,
+    "backfill": _backfill,
+    "broker": _broker,
+    "replication": _replication,
+    "partitions": _partitions,
+    "planner": _planner,
+    "tls": _tls,
+    "storage": _storage,
+    "requests": _requests,
+    "headline": _headline,
+}

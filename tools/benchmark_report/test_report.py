@@ -1,0 +1,57 @@
+import json
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from .blocks import BLOCKS
+from .measurements import Comparison, Figure, Measurements, ReportError
+from .pages import fill_blocks, number
+
+
+class ReportTests(unittest.TestCase):
+    def test_only_the_inside_of_blocks_is_replaced(self):
+        page = "a\n<!-- tools/bench report: x -->\nold\n<!-- end -->\nb\n"
+        filled = fill_blocks(page * 2, lambda name: rf"{name} \1")
+        self.assertEqual(filled, page.replace("old", "\nx \\1\n") * 2)
+        self.assertEqual(fill_blocks(filled, lambda name: rf"{name} \1"), filled)
+
+    def test_a_block_without_an_end_does_not_swallow_the_text_before_the_next(self):
+        with self.assertRaises(ReportError):
+            fill_blocks(
+                "<!-- tools/bench report: x -->\na\n<!-- tools/bench report: y -->\n<!-- end -->", str
+            )
+
+    def test_the_pages_have_each_block_once(self):
+        names = []
+        for page in ("README.md", "docs/benchmarks.md"):
+            fill_blocks((Path(__file__).parents[2] / page).read_text(encoding="utf-8"), names.append)
+        self.assertCountEqual(names, BLOCKS)
+
+    def test_numbers_have_three_digits(self):
+        values = [None, 0.046, 1.234, 9.996, 99.96, 12345]
+        self.assertEqual([number(one) for one in values], ["", "0.05", "1.23", "10.0", "100", "12,300"])
+
+    def test_a_figure_is_converted_or_refused_but_never_shown_in_a_wrong_unit(self):
+        figure = {"name": "p50", "unit": "us", "median": 3000, "baselineMedian": 1500, "ratio": 2}
+        figure["references"] = {"C": 500, "other": None}
+        run = Comparison({"benchmark": "b", "settings": {}, "figures": [figure]})
+        self.assertEqual(run.figure("p50", "ms"), Figure(3, 1.5, 2, {"C": 0.5}))
+        with self.assertRaises(ReportError):
+            run.figure("p50", "s")
+
+    def test_a_run_is_continued_only_on_request_and_on_its_machine(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        file = folder / "results.json"
+
+        def run(code, continues):
+            return Measurements(Path(sys.executable), folder, file, continues=continues).text("-c", code)
+
+        self.assertEqual(run("print(1)", continues=False), "1\n")
+        self.assertEqual(run("print(2)", continues=True), "1\n")
+        self.assertEqual(run("print(3)", continues=False), "3\n")
+        with self.assertRaisesRegex(ReportError, "has failed"):
+            run("exit(1)", continues=False)
+        file.write_text(json.dumps({"machine": "another", "outputs": {}}))
+        with self.assertRaisesRegex(ReportError, "another machine"):
+            run("print(4)", continues=True)
