@@ -57,6 +57,39 @@ static const unsigned char balance_js[] = {
 static const unsigned char settings_js[] = {
 #embed "Pages/settings.js"
 };
+static const unsigned char acls_js[] = {
+#embed "Pages/acls.js"
+};
+static const unsigned char charts_js[] = {
+#embed "Pages/charts.js"
+};
+static const unsigned char export_js[] = {
+#embed "Pages/export.js"
+};
+static const unsigned char history_js[] = {
+#embed "Pages/history.js"
+};
+static const unsigned char icons_js[] = {
+#embed "Pages/icons.js"
+};
+static const unsigned char json_js[] = {
+#embed "Pages/json.js"
+};
+static const unsigned char lists_js[] = {
+#embed "Pages/lists.js"
+};
+static const unsigned char nodes_js[] = {
+#embed "Pages/nodes.js"
+};
+static const unsigned char quotas_js[] = {
+#embed "Pages/quotas.js"
+};
+static const unsigned char transactions_js[] = {
+#embed "Pages/transactions.js"
+};
+static const unsigned char users_js[] = {
+#embed "Pages/users.js"
+};
 
 #define PAGE(file, bytes) {file, bytes, sizeof(bytes)}
 
@@ -79,6 +112,17 @@ static const struct dmq_console_page pages[] = {
     PAGE("brokers.js", brokers_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
+    PAGE("acls.js", acls_js),
+    PAGE("charts.js", charts_js),
+    PAGE("export.js", export_js),
+    PAGE("history.js", history_js),
+    PAGE("icons.js", icons_js),
+    PAGE("json.js", json_js),
+    PAGE("lists.js", lists_js),
+    PAGE("nodes.js", nodes_js),
+    PAGE("quotas.js", quotas_js),
+    PAGE("transactions.js", transactions_js),
+    PAGE("users.js", users_js),
     {NULL, NULL, 0},
 };
 

@@ -1,29 +1,43 @@
-// Requests to the REST interface of this node. Credentials are held in memory only: they end with the page.
+// Requests to the REST interface of this node. Credentials are held in memory only; a session token outlives a reload.
 
-let authorization = null;
-let userName = null;
+// One proxy may serve several clusters below different paths.
+const storageKey = `dmq.session.${location.pathname}`;
+let session = null;
+try { session = JSON.parse(sessionStorage.getItem(storageKey)); } catch { /* Not ours. */ }
+let authorization = session && `Session ${session.token}`;
 let askForLogin = null;
 let login = null;
 
-export const user = () => userName;
+export const user = () => session && (session.user ?? 'token');
 
-// Registers the function that shows the login; its promise resolves once the user has tried.
+// Registers the function that shows the login; its promise resolves once the user is signed in.
 export function onLogin(show) { askForLogin = show; }
 
+async function beginSession(credentials) {
+    session = await send('POST', '/api/v1/login', undefined, undefined, credentials);
+    sessionStorage.setItem(storageKey, JSON.stringify(session));
+    // Behind a load balancer the other nodes accept the credentials, but not this node's token.
+    authorization = credentials;
+}
+
+function forgetSession() {
+    [session, authorization] = [null, null];
+    sessionStorage.removeItem(storageKey);
+}
+
 export function signIn(name, password) {
-    userName = name;
     const text = new TextEncoder().encode(`${name}:${password}`);
-    authorization = 'Basic ' + btoa(String.fromCharCode(...text));
+    return beginSession('Basic ' + btoa(String.fromCharCode(...text)));
 }
 
-export function signInWithToken(token) {
-    userName = 'token';
-    authorization = 'Bearer ' + token;
-}
+export const signInWithToken = (token) => beginSession('Bearer ' + token);
 
-export function signOut() {
-    authorization = null;
-    userName = null;
+export async function signOut() {
+    const credentials = `Session ${session?.token}`;
+    forgetSession();
+    try {
+        await send('DELETE', '/api/v1/login', undefined, undefined, credentials);
+    } catch { /* The token is forgotten here, and expires on the node. */ }
 }
 
 export class Refusal extends Error {
@@ -35,20 +49,21 @@ export class Refusal extends Error {
     }
 }
 
-async function send(method, path, body, signal) {
+async function send(method, path, body, signal, credentials = authorization) {
     // The node answers scripts with a challenge for which browsers have no dialog of their own.
     const headers = { 'X-Requested-With': 'dmq-console' };
-    if (authorization) headers.Authorization = authorization;
+    if (credentials) headers.Authorization = credentials;
     let response;
     try {
-        response = await fetch(path, {
+        // Relative to the page, which a proxy may serve below a path.
+        response = await fetch(`.${path}`, {
             method, headers, signal, cache: 'no-store',
             body: body === undefined ? undefined : JSON.stringify(body),
         });
     } catch (error) {
         if (error.name === 'AbortError') throw error;
-        throw new Refusal(0, 'unreachable', 'The broker does not answer.',
-            'Look whether it is running. The page tries again by itself.');
+        throw new Refusal(0, 'unreachable', 'The broker does not respond.',
+            'Check that it is running, or open the console of another broker. The page keeps trying.');
     }
     if (response.ok) return response.json();
     let told = {};
@@ -65,7 +80,8 @@ export async function call(method, path, body, signal) {
             return await send(method, path, body, signal);
         } catch (error) {
             if (error.status !== 401 || !askForLogin) throw error;
-            if (used !== authorization) continue;
+            if (authorization && used !== authorization) continue;
+            forgetSession();
             login ??= askForLogin(used ? error : null).finally(() => { login = null; });
             await login;
             if (signal?.aborted) throw error;

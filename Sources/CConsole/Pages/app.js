@@ -1,20 +1,29 @@
 // The frame of the console: navigation, theme, login and keyboard shortcuts.
 
+import { aclsPage } from './acls.js';
 import * as session from './api.js';
 import { balancePage } from './balance.js';
 import { brokersPage, brokerPage, rejectionsPage } from './brokers.js';
-import { data, dialog, field, h, refusal, show } from './elements.js';
+import { data, dialog, field, h, refusal, show, tablePages } from './elements.js';
 import { groupPage, groupsPage } from './groups.js';
+import { icon } from './icons.js';
 import { overviewPage } from './overview.js';
+import { quotasPage } from './quotas.js';
 import { topicPage, topicsPage } from './topics.js';
+import { transactionsPage } from './transactions.js';
+import { usersPage } from './users.js';
 
 const pages = [
     { path: '', name: 'Overview', key: 'o', run: overviewPage },
     { path: 'topics', name: 'Topics', key: 't', run: topicsPage, one: topicPage },
-    { path: 'groups', name: 'Groups', key: 'g', run: groupsPage, one: groupPage },
-    { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage },
+    { path: 'groups', name: 'Consumer groups', key: 'g', run: groupsPage, one: groupPage },
+    { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
+    { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage, section: 'Cluster' },
     { path: 'balance', name: 'Balance', key: 'l', run: balancePage },
     { path: 'rejections', name: 'Rejections', key: 'r', run: rejectionsPage },
+    { path: 'users', name: 'Users', key: 'u', run: usersPage, section: 'Access' },
+    { path: 'acls', name: 'ACLs', key: 'a', run: aclsPage },
+    { path: 'quotas', name: 'Quotas', key: 'q', run: quotasPage },
 ];
 const main = document.getElementById('content');
 
@@ -82,6 +91,7 @@ function open() {
         parts = [''];
     }
     view?.leave();
+    tablePages.clear();
     const page = pages.find((page) => page.path === parts[0]) ?? pages[0];
     view = new View(parts.slice(1), new URLSearchParams(search));
     view.title(page.name);
@@ -90,6 +100,9 @@ function open() {
         if (entry.dataset.path === page.path) entry.setAttribute('aria-current', 'page');
         else entry.removeAttribute('aria-current');
     }
+    // On narrow screens the navigation is one row that scrolls.
+    const current = document.querySelector('#navigation [aria-current]');
+    current.parentNode.scrollLeft = current.offsetLeft - (innerWidth - current.offsetWidth) / 2;
     (parts[1] && page.one ? page.one : page.run)(view);
 }
 
@@ -113,23 +126,30 @@ function nextTheme() {
 // MARK: Login
 
 function logIn(failure) {
+    showTools();
     return dialog('Sign in to dmq', (close) => {
         const name = h('input', { name: 'username', autocomplete: 'username', required: true });
         const password = h('input', { type: 'password', autocomplete: 'current-password' });
         const token = h('input', { type: 'password', autocomplete: 'off' });
-        const submit = (event) => {
+        const problem = h('div.failure', { role: 'alert' }, failure && refusal({ message: failure.message }));
+        const submit = async (event) => {
             event.preventDefault();
-            if (token.value) session.signInWithToken(token.value.trim());
-            else session.signIn(name.value, password.value);
+            try {
+                if (token.value) await session.signInWithToken(token.value.trim());
+                else await session.signIn(name.value, password.value);
+            } catch (error) {
+                show(problem, refusal({ message: error.message }));
+                return (token.value ? token : password).select();
+            }
             close();
             showTools();
         };
         token.oninput = () => { name.required = !token.value; };
         return h('form.fields', { onsubmit: submit },
-            failure && refusal(failure),
+            problem,
             field('User', name), field('Password', password),
             h('details', h('summary', 'Use a token'), field('Bearer token of your issuer', token)),
-            h('p.quiet', 'The browser keeps neither: after a reload you sign in again.'),
+            h('p.quiet', 'You stay signed in until this tab is closed. The password is not stored.'),
             h('div.actions', h('button.primary', 'Sign in')));
     }, { canClose: false });
 }
@@ -145,6 +165,7 @@ function logOut() {
 const keys = [
     ...pages.map((page) => [`g ${page.key}`, `${page.name}`]),
     ['/', 'Search or filter on this page'],
+    ['← →', 'Read the values of a chart that has the focus'],
     ['d', 'Change between the themes'],
     ['?', 'This list'],
     ['Esc', 'Close a dialog'],
@@ -179,13 +200,14 @@ function showTools() {
     const user = session.user();
     show(document.getElementById('tools'),
         user && h('span.user', data(user)),
-        user && h('button.plain', { type: 'button', onclick: logOut }, 'Sign out'),
-        h('button.plain', { type: 'button', id: 'theme', onclick: nextTheme }, `Theme: ${applyTheme()}`),
-        h('button.plain', { type: 'button', onclick: showKeys }, 'Keyboard'));
+        user && h('button.plain', { type: 'button', onclick: logOut }, icon('exit'), h('span', 'Sign out')),
+        h('button.plain', { type: 'button', id: 'theme', onclick: nextTheme },
+            icon('theme'), h('span', `Theme: ${applyTheme()}`)),
+        h('button.plain', { type: 'button', onclick: showKeys }, icon('keyboard'), h('span', 'Keyboard')));
 }
 
-document.getElementById('navigation').append(...pages.map((page) =>
-    h('a', { href: `#/${page.path}`, 'data-path': page.path }, page.name)));
+show(document.getElementById('navigation'), pages.map((page) => [page.section && h('span', page.section),
+    h('a', { href: `#/${page.path}`, 'data-path': page.path }, icon(page.path || 'overview'), page.name)]));
 document.querySelector('.skip').onclick = (event) => {
     // The address is that of the page.
     event.preventDefault();

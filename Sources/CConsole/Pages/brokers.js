@@ -2,9 +2,16 @@
 
 import { api, get, post } from './api.js';
 import { confirm, data, dialog, field, figures, h, link, refusal, show, table, tag, time } from './elements.js';
+import { historySection } from './history.js';
+import { brokersTable, onlineBrokers } from './nodes.js';
 import { topicPath } from './overview.js';
 import { settingsTable } from './settings.js';
 import { bytes, count, duration, plural } from './text.js';
+
+const voterStates = {
+    LEADER: ['leader', 'accent'], FOLLOWER: ['follower', 'good'], UNREACHABLE: ['unreachable', 'error'],
+    UNATTACHED: ['without a leader', 'warning'],
+};
 
 export function brokersPage(view) {
     const [brokers, partitions] = [h('section'), h('section')];
@@ -13,33 +20,21 @@ export function brokersPage(view) {
     view.element.append(h('div.title', h('h1', 'Brokers')), brokers,
         h('h2', 'Partitions'),
         h('form.bar', { onsubmit: (event) => { event.preventDefault(); refresh(); } },
-            h('label.wide', topic), h('button', 'Show')), partitions);
+            h('label.filter', topic), h('button', 'Show')), partitions);
     let online = [];
 
     view.every(5, async () => {
         const [state, quorum] = await Promise.all([view.get('/api/v1/overview'), view.get('/api/v1/raft/status')]);
-        online = state.brokers.filter((broker) => broker.status === 'ONLINE').map((broker) => broker.brokerId);
-        show(brokers, table([
-            { name: 'Broker', cell: (broker) => link(api`#/brokers/${broker.brokerId}`, broker.brokerId) },
-            { name: 'Address', cell: (broker) => [data(`${broker.host}:${broker.port}`),
-                broker.rack != null && h('small', 'rack ', data(broker.rack))] },
-            { name: 'State', cell: (broker) => [
-                tag(broker.status.toLowerCase(), broker.status === 'ONLINE' ? 'good' : 'error'),
-                broker.brokerId === state.controllerId && [' ', tag('controller')]] },
-            { name: 'Last heartbeat', cell: (broker) => time(broker.lastHeartbeat, true) },
-            { name: 'Log directories', cell: (broker) => state.directories
-                .filter((directory) => directory.broker === broker.brokerId)
-                .map((directory) => h('div', data(directory.path), h('small', directory.isOffline
-                    ? tag('failed', 'error')
-                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)} free`,
-                directory.trouble && [' ', tag(directory.trouble.toLowerCase(), 'error')]))) },
-        ], state.brokers, { label: 'Brokers' }),
-        h('h2', 'Controllers'), table([
-            { name: 'Node', cell: (voter) => voter.nodeId },
-            { name: 'Role', cell: (voter) => voter.nodeId === quorum.leaderId ? tag('active', 'good') : 'follower' },
-            { name: 'Missing records', isNumber: true, cell: (voter) => count(voter.lag) },
-            { name: 'Last fetch', cell: (voter) => voter.nodeId === quorum.leaderId ? '–'
-                : time(voter.lastFetchTimestamp, true) },
+        online = onlineBrokers(state).map((broker) => broker.brokerId);
+        // Only the controller knows the heartbeats.
+        const moreColumns = [state.brokers.some((broker) => broker.lastHeartbeat != null)
+            && { name: 'Last heartbeat', isMinor: true, cell: (broker) => time(broker.lastHeartbeat, true) }];
+        show(brokers, brokersTable(state, { withPaths: true, moreColumns }), h('h2', 'Controllers'), table([
+            { name: 'Voter', cell: (voter) => `Node ${voter.nodeId}` },
+            { name: 'State', className: 'badge', cell: (voter) => tag(...voterStates[voter.state]) },
+            { name: 'Lag', isNumber: true, cell: (voter) => voter.state === 'FOLLOWER' && count(voter.lag) },
+            { name: 'Last fetch', isNumber: true,
+                cell: (voter) => voter.state !== 'LEADER' && time(voter.lastFetchTimestamp, true) },
         ], quorum.voters, { label: 'Controllers' }));
     });
 
@@ -56,45 +51,52 @@ export function brokersPage(view) {
         show(partitions,
             figures([
                 ['Partitions', count(state.totalPartitions)],
-                ['Without a leader', count(state.offlinePartitions)],
-                ['Replicas not in sync', count(state.underReplicatedPartitions)],
-                ['Moving', count(state.reassigningPartitions)],
+                ['Offline', count(state.offlinePartitions), null, state.offlinePartitions > 0 && 'error'],
+                ['Under-replicated', count(state.underReplicatedPartitions), null,
+                    state.underReplicatedPartitions > 0 && 'warning'],
+                ['Under min ISR', count(state.underMinIsrPartitions), null, state.underMinIsrPartitions > 0 && 'error'],
+                ['Reassigning', count(state.reassigningPartitions)],
             ]),
             table([
                 { name: 'Partition', cell: (place) => [link(topicPath(place.topic), place.topic),
                     ` / ${place.partition}`] },
                 { name: 'Leader', cell: (place) => place.leader < 0 ? tag('none', 'error') : place.leader },
                 { name: 'Replicas', cell: (place) => replicas(place) },
-                { name: 'Actions', cell: (place) => [
-                    h('button', { type: 'button', onclick: () => reassign(place, online, refresh) }, 'Move'), ' ',
-                    (place.leader < 0 || place.leader !== place.replicas[0])
+                { name: 'Actions', className: 'row-actions', cell: (place) => [
+                    h('button', { type: 'button', onclick: () => reassign(place, online, refresh) }, 'Reassign'),
+                    canElect(place)
                         && h('button', { type: 'button', onclick: () => elect(place, refresh) }, 'Elect a leader')] },
-            ], state.partitions, {
-                label: 'Partitions',
+            ], state.partitions.sort((one, other) => urgency(other) - urgency(one)), {
+                label: 'Partitions', pageSize: 15,
                 empty: 'All partitions have a leader, and all of their replicas are in sync.',
             }));
     });
 }
 
+const urgency = (place) => (place.leader < 0 ? 2 : 0) + (place.topic.startsWith('__') ? 0 : 1);
+
+const canElect = ({ leader, replicaStates }) => leader < 0
+    ? replicaStates.some(({ state }) => state !== 'OFFLINE') : replicaStates[0].state === 'IN_SYNC';
+
 function replicas(place) {
     const followers = new Map(place.followers.map((follower) => [follower.broker, follower]));
-    return place.replicas.map((id) => {
+    return place.replicaStates.map(({ broker: id, state }) => {
         const follower = followers.get(id);
-        const isInSync = place.isr.includes(id);
-        const state = place.addingReplicas.includes(id) ? `is added, ${follower?.copiedPercent ?? 0} % copied`
-            : place.removingReplicas.includes(id) ? 'is removed'
-                : isInSync ? null : follower?.missingRecords != null
-                    ? `lacks ${plural(follower.missingRecords, 'record')}, for ${duration(follower.lagMs)}`
-                    : 'not in sync';
-        return h('div', `broker ${id} `, state && tag(state, isInSync ? '' : 'warning'));
-    });
+        if (state === 'OFFLINE') return tag(`${id} offline`, 'error');
+        if (state === 'ADDING') return tag(`${id} adding, ${follower?.copiedPercent ?? 0} % copied`, 'accent');
+        if (place.removingReplicas.includes(id)) return tag(`${id} removing`);
+        if (state !== 'OUT_OF_SYNC') return tag(id);
+        return tag(follower?.missingRecords > 0
+            ? `${id} behind by ${plural(follower.missingRecords, 'record')}, ${duration(follower.lagMs)}`
+            : `${id} out of sync`, 'warning');
+    }).map((element) => [element, ' ']);
 }
 
 function reassign(place, online, changed) {
     const name = `${place.topic} / ${place.partition}`;
     const isMoving = place.addingReplicas.length + place.removingReplicas.length > 0;
     const run = async (wanted, close) => {
-        const isDone = await confirm(`Move ${name}?`, {
+        const isDone = await confirm(`Reassign ${name}?`, {
             action: wanted ? 'Move the replicas' : 'Cancel the move',
             preview: async () => {
                 if (!wanted) {
@@ -124,7 +126,7 @@ function reassign(place, online, changed) {
         });
         if (isDone) { close(); changed(); }
     };
-    dialog(`Move ${name}`, (close) => {
+    dialog(`Reassign ${name}`, (close) => {
         const wanted = h('input', {
             required: true, value: place.replicas.join(', '), pattern: '\\s*\\d+(\\s*,\\s*\\d+)*\\s*' });
         return h('form.fields', {
@@ -158,10 +160,15 @@ async function elect(place, changed) {
 export function brokerPage(view) {
     const [id] = view.parts;
     view.title(`Broker ${id}`);
-    const content = h('section');
+    const [state, content] = [h('section'), h('section', h('h2', 'Configuration'))];
     view.element.append(h('div', h('p.crumbs', h('a', { href: '#/brokers' }, 'Brokers')),
-        h('div.title', h('h1', `Settings of broker ${id}`))), content);
-    settingsTable(view, content, api`/api/v1/metadata/brokers/${id}/settings`);
+        h('div.title', h('h1', data(`Broker ${id}`)))), state, historySection(view, { broker: id }), content);
+    view.every(5, async () => {
+        const overview = await view.get('/api/v1/overview');
+        const brokers = overview.brokers.filter((broker) => String(broker.brokerId) === id);
+        show(state, brokersTable(overview, { brokers, withPaths: true }));
+    });
+    settingsTable(view, content, api`/api/v1/metadata/brokers/${id}/settings`, { pageSize: 15 });
 }
 
 // MARK: Rejections
@@ -182,19 +189,19 @@ const advice = [
 
 export function rejectionsPage(view) {
     const list = h('section');
-    view.element.append(h('div.title', h('h1', 'Rejections')),
+    view.element.append(h('div', h('div.title', h('h1', 'Rejections')),
         h('p.quiet', 'The last requests, logins and connections that this broker has refused. Other brokers have '
-            + 'their own list.'), list);
+            + 'their own list.')), list);
     view.every(5, async () => {
         const { rejections } = await view.get('/api/v1/rejections');
         show(list, table([
-            { name: 'Time', cell: (one) => time(one.timestamp, true) },
-            { name: 'What', cell: (one) => [one.event,
+            { name: 'Event', cell: (one) => [one.event,
                 one.details.request && h('small', data(one.details.request))] },
-            { name: 'From', cell: (one) => [data(one.details.peer ?? one.details.host ?? '–'),
+            { name: 'Time', className: 'badge', cell: (one) => time(one.timestamp, true) },
+            { name: 'Client', className: 'bare', cell: (one) => [data(one.details.peer ?? one.details.host ?? '–'),
                 one.details.client && h('small', data(one.details.client)),
                 one.details.principal && h('small', data(one.details.principal))] },
-            { name: 'Reason', cell: (one) => {
+            { name: 'Reason', className: 'bare', cell: (one) => {
                 const { reason, error, peer, host, client, principal, request, ...rest } = one.details;
                 const text = `${one.event} ${error ?? ''}`;
                 const known = advice.find(([pattern]) => pattern.test(text));
@@ -202,6 +209,6 @@ export function rejectionsPage(view) {
                     .map(([name, value]) => `${name}: ${value}`).join(', '))),
                 known && h('small', data(known[1](one.details)))];
             } },
-        ], rejections, { label: 'Rejections', empty: 'This broker has not refused anything.' }));
+        ], rejections, { label: 'Rejections', pageSize: 15, empty: 'This broker has not refused anything.' }));
     });
 }

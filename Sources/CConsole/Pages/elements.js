@@ -1,8 +1,10 @@
 // Builds pages from elements. Text is always set as text: nothing that comes from a cluster becomes markup.
 
+import { icon } from './icons.js';
 import * as text from './text.js';
 
-const handlers = ['onclick', 'onchange', 'oninput', 'onsubmit', 'onkeydown', 'ontoggle'];
+const handlers = ['onclick', 'onchange', 'oninput', 'onsubmit', 'onkeydown', 'ontoggle', 'onblur', 'onpointermove',
+    'onpointerleave'];
 
 // h('a.button', { href }, 'text', child): null and false are left out, lists are flattened.
 export function h(name, ...rest) {
@@ -38,15 +40,24 @@ export const visible = (value) => value.replace(hidden, (character) => {
 
 export const link = (path, value, properties = {}) => h('a', { href: path, ...properties }, data(value));
 
-export const time = (milliseconds, isRelative = false) => milliseconds == null || milliseconds < 0
-    ? '–'
-    : h('time', { datetime: new Date(milliseconds).toISOString(), title: new Date(milliseconds).toISOString() },
-        isRelative ? text.distance(milliseconds) : text.time(milliseconds));
+export function time(milliseconds, isRelative = false) {
+    if (milliseconds == null || milliseconds === -1) return '–';
+    if (!text.isDate(milliseconds)) return h('span.quiet', { title: `about ${milliseconds} ms` }, 'out of range');
+    const exact = new Date(milliseconds).toISOString();
+    return h('time', { datetime: exact, title: exact }, isRelative ? text.distance(milliseconds)
+        : [text.time(milliseconds), ' ', h('span.zone', text.zone(milliseconds))]);
+}
+
+export const button = (name, onclick, properties = {}) => h('button', { type: 'button', onclick, ...properties }, name);
+
+// Marks an element that its owner shows again and again: `show` moves it, and never takes it apart.
+export const kept = (element) => Object.assign(element, { isKept: true });
 
 export const tag = (value, kind = '') => h('span', { class: `tag ${kind}` }, value);
 
 // Changes elements in place to look like new ones: focus, scrolling and selected text stay.
 function update(old, fresh) {
+    if (old.isKept || fresh.isKept) return old.replaceWith(fresh);
     if (old.nodeType !== fresh.nodeType || old.nodeName !== fresh.nodeName) return old.replaceWith(fresh);
     if (old.nodeType !== Node.ELEMENT_NODE) {
         if (old.data !== fresh.data) old.data = fresh.data;
@@ -73,23 +84,36 @@ export function show(element, ...content) {
 }
 
 export function note(kind, message, hint, ...actions) {
-    return h('li', { class: `note ${kind}` },
-        h('div', h('div', message), hint && h('div.hint', hint)),
-        actions.length > 0 && h('div.actions', actions));
+    return h('li', { class: `note ${kind}` }, icon(kind),
+        h('div', h('div.message', message), hint && h('div.hint', hint)),
+        actions.some(Boolean) && h('div.actions', actions));
 }
 
 // An error with what to do about it. Hints about REST routes are for programs.
 export const refusal = (error) => h('ul.notes',
     note('error', data(error.message), error.hint && !error.hint.includes('/api/') && data(error.hint)));
 
+// Notes about what a list that is gathered from all brokers leaves out.
+export const omissions = (things, { missingBrokers, isComplete }) => [
+    missingBrokers.length > 0
+        && note('warning', `${things} of ${text.brokerList(missingBrokers)} may be missing: there was no response.`),
+    isComplete === false && note('advice', 'There is more than one response can hold. The list is incomplete.'),
+];
+
 export function figures(entries) {
-    return h('dl.figures', entries.filter(Boolean).map(([name, value, more]) =>
-        h('div', h('dt', name), h('dd', value, more && h('small', more)))));
+    return h('dl.figures', entries.filter(Boolean).map(([name, value, more, kind]) =>
+        h('div', { class: kind || null }, h('dt', name), h('dd', value, more && h('small', more)))));
 }
 
-/* A table. Columns: { name, cell(row), isNumber, className, order(row) }; those with an order can be sorted by.
-   `state` keeps the order from one call to the next: { column, descending }. */
-export function table(columns, rows, { label, empty, state, changed } = {}) {
+// The page that each table shows, by its label.
+export const tablePages = new Map();
+
+/* A table. Columns: { name, cell(row), isNumber, isMinor, className, order(row) }; those with an order can be sorted
+   by, and narrow screens omit the minor ones. `state` keeps the order from one call to the next: { column,
+   descending }, and gets the `rows` of the present page. */
+export function table(columns, rows, settings = {}) {
+    const { label, empty, state, changed, pageSize = innerWidth > 760 ? 50 : 20 } = settings;
+    if (state) state.rows = [];
     if (rows.length === 0) return h('div.sheet', h('p.empty', empty ?? 'Nothing here.'));
     const sorted = state && columns[state.column]?.order;
     if (sorted) {
@@ -99,25 +123,43 @@ export function table(columns, rows, { label, empty, state, changed } = {}) {
             return state.descending ? -result : result;
         });
     }
+    const lastPage = Math.ceil(rows.length / pageSize) - 1;
+    const page = Math.min(tablePages.get(label) ?? 0, lastPage);
+    const shown = rows.slice(page * pageSize, (page + 1) * pageSize);
+    if (state) state.rows = shown;
+    // A disabled button would lose the focus.
+    const turn = (name, wanted, isPossible) => button(name, ({ currentTarget }) => {
+        if (!isPossible) return;
+        tablePages.set(label, wanted);
+        if (changed) changed();
+        else update(currentTarget.closest('.sheet'), table(columns, rows, settings));
+    }, { 'aria-disabled': String(!isPossible) });
+    const classes = (column) =>
+        [column.isNumber && 'number', column.isMinor && 'minor', column.className].filter(Boolean).join(' ');
     const heading = (column, index) => {
         const isSorted = sorted && state.column === index;
         const sort = () => {
             // Numbers are mostly sorted to find the largest.
             state.descending = isSorted ? !state.descending : Boolean(column.isNumber);
             state.column = index;
+            tablePages.delete(label);
             changed();
         };
         return h('th', {
-            scope: 'col', class: column.isNumber && 'number',
+            scope: 'col', class: classes(column),
             'aria-sort': isSorted && (state.descending ? 'descending' : 'ascending'),
         }, state && column.order ? h('button', { type: 'button', onclick: sort }, column.name) : column.name);
     };
     return h('div.sheet', h('table', { 'aria-label': label, role: 'table' },
         h('thead', h('tr', { role: 'row' }, columns.map(heading))),
-        h('tbody', rows.map((row) => h('tr', { role: 'row' },
+        h('tbody', shown.map((row) => h('tr', { role: 'row' },
             columns.map((column) => h('td', {
-                role: 'cell', class: column.isNumber ? 'number' : column.className, 'data-label': column.name,
-            }, h('div', column.cell(row)))))))));
+                role: 'cell', class: classes(column), 'data-label': column.name,
+            }, h('div', column.cell(row)))))))),
+    lastPage > 0 && h('div.pager',
+        h('span.quiet', `${text.count(page * pageSize + 1)} to ${text.count(page * pageSize + shown.length)} `
+            + `of ${text.count(rows.length)}`),
+        turn('Previous', page - 1, page > 0), turn('Next', page + 1, page < lastPage)));
 }
 
 export function field(name, control, more) {
@@ -128,9 +170,9 @@ export const options = (entries, chosen) => entries.map(([value, name]) =>
     h('option', { value, selected: String(value) === String(chosen ?? '') }, name));
 
 // Shows a short message for people and screen readers.
-function say(message) {
+export function say(message) {
     const status = document.getElementById('status');
-    status.textContent = message;
+    status.textContent = visible(message);
     clearTimeout(say.timer);
     say.timer = setTimeout(() => { status.textContent = ''; }, 6000);
 }
@@ -140,7 +182,7 @@ export function dialog(title, build, { canClose = true } = {}) {
     return new Promise((resolve) => {
         const element = h('dialog', { 'aria-label': title });
         const close = (value) => { element.close(); resolve(value); };
-        element.append(h('div', h('h2', title), build(close)));
+        element.append(h('div', h('h2', data(title)), build(close)));
         element.oncancel = (event) => { if (!canClose) event.preventDefault(); };
         element.onclose = () => { element.remove(); resolve(undefined); };
         document.body.append(element);
@@ -149,14 +191,14 @@ export function dialog(title, build, { canClose = true } = {}) {
 }
 
 /* Shows what an action does before it is done. `preview()` returns what to show, or { content, obstacle }
-   if it cannot be done; `run()` does it. */
-export function confirm(title, { preview, action, run, done, isDangerous }) {
+   if it cannot be done; `run()` does it. With `typedName` the user must type that text first. */
+export function confirm(title, { preview, action, run, done, isDangerous, typedName }) {
     return dialog(title, (close) => {
         const place = h('div.preview', h('p.quiet', 'Finding out what this changes …'));
         const button = h('button', {
             type: 'button', disabled: true, class: isDangerous ? 'danger' : 'primary',
             onclick: async () => {
-                button.disabled = true;
+                button.disabled = typed.disabled = true;
                 try {
                     const result = await run();
                     close(true);
@@ -166,14 +208,20 @@ export function confirm(title, { preview, action, run, done, isDangerous }) {
                 }
             },
         }, action);
+        const typed = h('input', {
+            disabled: true, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false',
+            oninput: () => { button.disabled = typed.value !== typedName; },
+        });
         Promise.resolve().then(preview).then((found) => {
             const obstacle = found.obstacle;
             show(place, found.content ?? found, obstacle && h('ul.notes', note('warning', data(obstacle))));
-            button.disabled = Boolean(obstacle);
+            button.disabled = Boolean(obstacle || typedName);
+            typed.disabled = Boolean(obstacle);
+            if (typedName) typed.focus();
             // A key that is held down must not delete anything.
             if (!obstacle && !isDangerous) button.focus();
         }, (error) => show(place, refusal(error)));
-        return [place, h('div.actions',
+        return [place, typedName && field(`Type ${typedName} to confirm`, typed), h('div.actions',
             h('button', { type: 'button', onclick: () => close(false) }, 'Cancel'), button)];
     });
 }

@@ -1,18 +1,17 @@
 // Groups: how far they are behind, where they stand still, and changes of their offsets.
 
 import { api, call, get, post } from './api.js';
-import { data, dialog, confirm, field, figures, h, link, note, options, show, table, tag, time }
+import { data, dialog, confirm, field, figures, h, link, note, omissions, options, show, table, tag, time }
     from './elements.js';
-import { groupPath, recordPath, standstill, topicPath } from './overview.js';
-import { count, duration, plural } from './text.js';
+import { groupPath, recordPath, standstills, topicPath } from './overview.js';
+import { count, duration, plural, zoneName } from './text.js';
 
-// Groups of the new protocol (KIP-848) have other states than classic ones. Both are shown in plain words.
+// Groups of the new protocol (KIP-848) have other states than classic ones.
 const states = {
-    Stable: ['running', 'good'], Empty: ['no members', ''], Dead: ['deleted', ''],
-    PreparingRebalance: ['members join', 'warning'], CompletingRebalance: ['dividing partitions', 'warning'],
-    Assigning: ['dividing partitions', 'warning'], Reconciling: ['members hand over partitions', 'warning'],
+    Stable: 'good', PreparingRebalance: 'warning', CompletingRebalance: 'warning', Assigning: 'warning',
+    Reconciling: 'warning',
 };
-const stateTag = (state) => tag(...(states[state] ?? [state || 'unknown', '']));
+export const stateTag = (state) => tag(state || 'Unknown', states[state]);
 const protocol = (group) => group.type.toLowerCase() === 'consumer' ? 'consumer (KIP-848)' : group.type.toLowerCase();
 
 export function groupsPage(view) {
@@ -21,24 +20,21 @@ export function groupsPage(view) {
     const search = h('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
     let answer = null;
     search.oninput = () => draw();
-    view.element.append(h('div.title', h('h1', 'Groups')), h('div.bar', h('label.wide', search)), notes, list);
+    view.element.append(h('div.title', h('h1', 'Consumer groups')), h('div.bar', h('label.filter', search)), notes, list);
 
     function draw() {
         if (!answer) return;
-        show(notes, answer.missingBrokers.length > 0 && note('warning',
-            `Groups of broker ${answer.missingBrokers.join(', ')} are missing here.`,
-            'It is offline or does not answer.'));
+        show(notes, omissions('Groups', answer));
         const found = answer.groups.filter((group) =>
             group.groupId.toLowerCase().includes(search.value.toLowerCase()));
         show(list, table([
             { name: 'Group', order: (group) => group.groupId, cell: (group) =>
                 link(groupPath(group.groupId), group.groupId || '(empty name)') },
-            { name: 'State', order: (group) => group.state, cell: (group) => stateTag(group.state) },
-            { name: 'Protocol', order: protocol, cell: protocol },
-            { name: 'Lag', isNumber: true, order: (group) => group.totalLag, cell: (group) =>
-                group.totalLag == null ? '–' : plural(group.totalLag, 'record') },
-            { name: 'Stands still', isNumber: true, order: (group) => group.standstillCount, cell: (group) =>
-                group.standstillCount ? tag(`in ${plural(group.standstillCount, 'partition')}`, 'error') : 'no' },
+            { name: 'State', className: 'badge', order: (group) => group.state, cell: (group) => stateTag(group.state) },
+            { name: 'Protocol', isMinor: true, order: protocol, cell: protocol },
+            { name: 'Lag (offsets)', isNumber: true, order: (group) => group.totalLag, cell: (group) => count(group.totalLag) },
+            { name: 'Stalled', isNumber: true, order: (group) => group.standstillCount, cell: (group) =>
+                group.standstillCount > 0 && tag(plural(group.standstillCount, 'partition'), 'warning') },
         ], found, {
             label: 'Groups', state, changed: draw,
             empty: answer.groups.length ? 'No group has this in its name.' : 'There are no groups yet. A consumer '
@@ -55,58 +51,59 @@ export function groupPage(view) {
     const [name] = view.parts;
     view.title(name);
     const content = h('section');
-    view.element.append(h('div', h('p.crumbs', h('a', { href: '#/groups' }, 'Groups')),
+    view.element.append(h('div', h('p.crumbs', h('a', { href: '#/groups' }, 'Consumer groups')),
         h('div.title', h('h1', data(name)), h('div.actions',
             h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group'),
             h('button.primary', { type: 'button', onclick: () => changeOffsets(name, refresh) },
-                'Change offsets')))), content);
+                'Reset offsets')))), content);
     const refresh = view.every(5, async () => {
         const group = await view.get(api`/api/v1/lag/${name}`);
         const still = group.partitions.filter((partition) => partition.standstill);
+        const offline = group.partitions.filter((partition) => partition.endOffset == null).length;
         const oldest = Math.max(0, ...group.partitions.map((partition) => partition.lagMs ?? 0));
         const members = new Map(group.members.map((member) => [member.memberId, member]));
         show(content,
             figures([
                 ['State', stateTag(group.state), protocol(group)],
                 ['Members', count(group.members.length)],
-                ['Lag', count(group.totalLag), 'records'],
-                ['Oldest waiting record', group.totalLag ? `${duration(oldest)} old` : 'none'],
+                ['Lag', count(group.totalLag), offline > 0 ? `without ${plural(offline, 'offline partition')}` : 'offsets'],
+                ['Time lag', group.totalLag ? duration(oldest) : 'none', 'oldest unread record'],
             ]),
-            still.length > 0 && h('ul.notes', still.map((place) => {
-                const offset = Math.max(place.offset, place.startOffset);
+            h('ul.notes', standstills(still.map((place) => ({
+                ...place.standstill, ...place, groupId: name, offset: Math.max(place.offset, place.startOffset),
+            })), ({ topic, partition, offset }) => {
                 const skip = async () => {
-                    const { topic, partition } = place;
                     const isDone = await confirmOffsets(name, { to: 'OFFSET', value: offset + 1, topic, partition });
                     if (isDone) refresh();
                 };
-                return standstill({ ...place.standstill, ...place, offset }, { isInGroup: true, actions: [
-                    h('button', { type: 'button', onclick: skip }, 'Skip the record')] });
+                return h('button', { type: 'button', onclick: skip }, 'Skip the record');
             })),
             h('h2', 'Partitions'),
             table([
                 { name: 'Partition', cell: (place) =>
-                    [link(topicPath(place.topic), place.topic), ` / ${place.partition}`] },
-                { name: 'Next offset', isNumber: true, cell: (place) => place.offset == null ? 'none committed'
+                    [link(topicPath(place.topic), place.topic), ` / ${place.partition} `,
+                        place.standstill && tag('stalled', 'warning')] },
+                { name: 'Committed offset', isNumber: true, cell: (place) => place.offset == null ? 'none'
                     : h('a', { href: recordPath(place.topic, place.partition, place.offset),
                         title: 'Show the record' }, count(place.offset)) },
-                { name: 'End', isNumber: true, cell: (place) => count(place.endOffset) },
-                { name: 'Lag', isNumber: true, cell: (place) => [count(place.lag),
-                    place.lagMs > 0 && h('small', duration(place.lagMs))] },
-                { name: 'Last commit', cell: (place) => time(place.committedAt, true) },
-                { name: 'Member', cell: (place) => place.memberId
+                { name: 'End offset', isNumber: true, isMinor: true, cell: (place) => count(place.endOffset) },
+                { name: 'Lag (offsets)', isNumber: true, cell: (place) => count(place.lag) },
+                { name: 'Time lag', isNumber: true, isMinor: true, cell: (place) => place.lagMs > 0 && duration(place.lagMs) },
+                { name: 'Last commit', isMinor: true, cell: (place) => time(place.committedAt, true) },
+                { name: 'Member', isMinor: true, cell: (place) => place.memberId
                     ? data(members.get(place.memberId)?.clientId || place.memberId) : tag('none') },
             ], group.partitions, { label: 'Partitions', empty: 'The group has not committed any offset.' }),
             h('h2', 'Members'),
             table([
-                { name: 'Client', cell: (member) => [data(member.clientId), h('small', data(member.memberId))] },
+                { name: 'Client ID', cell: (member) => [data(member.clientId), h('small', data(member.memberId))] },
                 { name: 'Host', cell: (member) => data(member.host.replace(/^\//, '')) },
-                { name: 'Static ID', cell: (member) => member.instanceId == null ? '–' : data(member.instanceId) },
+                { name: 'Instance ID', cell: (member) => member.instanceId != null && data(member.instanceId) },
                 { name: 'Partitions', cell: (member) => [
                     member.partitions.length === 0 && 'none',
                     member.partitions.slice(0, 12).map((place, index) =>
                         [index > 0 && ', ', data(`${place.topic}/${place.partition}`)]),
                     member.partitions.length > 12 && ` and ${member.partitions.length - 12} more`,
-                    member.isReconciling && [' ', tag('waits for others', 'warning')]] },
+                    member.isReconciling && [' ', tag('reconciling', 'warning')]] },
             ], group.members, { label: 'Members', empty: 'No consumer of this group is running.' }));
     });
 }
@@ -132,8 +129,8 @@ function remove(name) {
 
 // MARK: Offsets
 
-const targets = [['EARLIEST', 'To the oldest record'], ['LATEST', 'Behind the newest record'],
-    ['TIME', 'To a time'], ['OFFSET', 'To an offset'], ['SHIFT', 'By a number of records']];
+const targets = [['EARLIEST', 'To earliest'], ['LATEST', 'To latest'],
+    ['TIME', 'To a timestamp'], ['OFFSET', 'To an offset'], ['SHIFT', 'Shift by']];
 
 async function changeOffsets(name, changed) {
     let places = [];
@@ -141,12 +138,12 @@ async function changeOffsets(name, changed) {
         places = (await get(api`/api/v1/lag/${name}`)).partitions;
     } catch { /* The preview says what is wrong. */ }
     const topics = [...new Set(places.map((place) => place.topic))];
-    await dialog(`Change the offsets of ${name}`, (close) => {
+    await dialog(`Reset the offsets of ${name}`, (close) => {
         const topic = h('select', options([['', 'All topics'], ...topics.map((topic) => [topic, topic])]));
         const partition = h('input', { type: 'number', min: 0, placeholder: 'all' });
         const target = h('select', options(targets));
         const [moment, number] = [h('input', { type: 'datetime-local', step: 1 }), h('input', { type: 'number' })];
-        const [momentPlace, numberPlace] = [field('Time', moment), field('Number', number)];
+        const [momentPlace, numberPlace] = [field(`Time (${zoneName()})`, moment), field('Number', number)];
         const choose = () => {
             momentPlace.hidden = target.value !== 'TIME';
             numberPlace.hidden = target.value !== 'OFFSET' && target.value !== 'SHIFT';
@@ -166,7 +163,7 @@ async function changeOffsets(name, changed) {
             if (isDone) { close(); changed(); }
         };
         return h('form.fields', { onsubmit: submit },
-            field('Move', target), momentPlace, numberPlace, field('Topic', topic), field('Partition', partition),
+            field('Reset', target), momentPlace, numberPlace, field('Topic', topic), field('Partition', partition),
             h('div.actions', h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
                 h('button.primary', 'Preview')));
     });
@@ -175,7 +172,7 @@ async function changeOffsets(name, changed) {
 function confirmOffsets(name, wanted) {
     let changes = [];
     return confirm(`New offsets of ${name}`, {
-        action: 'Change the offsets',
+        action: 'Reset the offsets',
         preview: async () => {
             const found = await post(api`/api/v1/groups/${name}/offsets/preview`, wanted);
             changes = found.changes.filter((change) => change.from !== change.to);

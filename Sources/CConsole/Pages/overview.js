@@ -1,8 +1,9 @@
 // The first page: what is wrong, and how much the cluster has to do.
 
-import { api } from './api.js';
-import { data, figures, h, link, note, refusal, show, table, tag } from './elements.js';
-import { bytes, bytesPerSecond, count, duration, perSecond, plural, rate } from './text.js';
+import { button, data, figures, h, link, note, refusal, show } from './elements.js';
+import { historySection } from './history.js';
+import { brokersTable, onlineBrokers } from './nodes.js';
+import { count, duration, perSecond, plural } from './text.js';
 
 export const recordPath = (topic, partition, offset) =>
     `#/topics/${encodeURIComponent(topic)}/records?partition=${partition}&offset=${offset}`;
@@ -11,90 +12,88 @@ export const topicPath = (topic, tab = '') => `#/topics/${encodeURIComponent(top
 
 const isSevere = (one) => one.reason === 'NOT_COMMITTING' || one.reason === 'RECORD_DELETED';
 
-// A group that does not get further, with the way to the record at which it stands.
-export function standstill(one, { isInGroup = false, actions = [] } = {}) {
-    return note(isSevere(one) ? 'error' : 'warning',
-        [!isInGroup && ['Group ', link(groupPath(one.groupId), one.groupId), ' stands still in '],
-            isInGroup && 'Stands still in ',
-            link(topicPath(one.topic), one.topic), `, partition ${one.partition}`,
-            one.since != null && `, for ${duration(Date.now() - one.since)}`,
-            `: ${plural(one.lag, 'record waits', 'records wait')}.`],
-        `${one.message} ${one.hint}`,
-        h('a.button', { href: recordPath(one.topic, one.partition, one.offset) }, 'Show the record'),
-        !isInGroup && h('a.button', { href: groupPath(one.groupId) }, 'Show the group'), ...actions);
+const recordButton = (one) => h('a.button', { href: recordPath(one.topic, one.partition, one.offset) }, 'Show the record');
+
+// The stalled partitions of one group: a note for each reason, about the partition with the largest lag.
+export function standstills(all, action) {
+    return [...new Set(all.map((one) => one.reason))].map((reason) => {
+        const [one, ...others] = all.filter((one) => one.reason === reason).sort((a, b) => b.lag - a.lag);
+        return note(isSevere(one) ? 'error' : 'warning',
+            ['Stalled in ', link(topicPath(one.topic), one.topic), `, partition ${one.partition}`,
+                one.since != null && `, for ${duration(Date.now() - one.since)}`,
+                others.length > 0 && `, and in ${plural(others.length, 'more partition')}`, '.'],
+            `${one.message} ${one.hint}`, recordButton(one), action(one));
+    });
+}
+
+// All groups that are stalled for one reason.
+function stallNote(stall, lag) {
+    const first = lag.standstills.find((one) => one.reason === stall.reason);
+    return note(isSevere(stall) ? 'error' : 'warning', data(stall.message), data(stall.hint), first && recordButton(first),
+        stall.groupIds.length === 1 ? h('a.button', { href: groupPath(stall.groupIds[0]) }, 'Show the group')
+            : h('a.button', { href: '#/groups' }, 'Show the groups'));
 }
 
 const places = { BROKER: '#/brokers', PARTITIONS: '#/brokers', DISK: '#/brokers', QUORUM: '#/brokers' };
 
-export function overviewPage(view) {
-    const [problems, state] = [h('section'), h('section')];
-    const known = { problems: null, standstills: null, advice: [] };
-    view.element.append(h('div.title', h('h1', 'Overview')), problems, state);
+const problemNote = (problem, action) => note(problem.severity === 'ERROR' ? 'error' : 'warning', data(problem.message),
+    [data(problem.hint), problem.details.length > 0 && h('ul', problem.details.map((line) => h('li', data(line))))],
+    h('a.button', { href: places[problem.subject] }, 'Show brokers'), action);
 
-    function showProblems() {
-        if (!known.problems && !known.standstills) return;
-        const notes = [
-            ...(known.problems ?? []).map((problem) => [problem.severity === 'ERROR',
-                note(problem.severity === 'ERROR' ? 'error' : 'warning', data(problem.message),
-                    data(problem.hint), h('a.button', { href: places[problem.subject] }, 'Show'))]),
-            ...(known.standstills ?? []).map((one) => [isSevere(one), standstill(one)]),
-        ].sort(([one], [other]) => other - one).map(([, element]) => element);
-        const isGood = notes.length === 0 && known.problems && known.standstills;
-        show(problems, h('h2', 'Problems'), h('ul.notes', notes,
-            isGood && note('good', 'No problems. All brokers are online, and all groups get further.'),
-            known.advice.map((one) => note('advice', data(one.message), data(one.hint)))));
+export function overviewPage(view) {
+    const [identity, state, brokers] = [h('p.quiet.end'), h('section.state'), h('section')];
+    const problems = h('section', { tabindex: -1 });
+    const known = { overview: null, failure: null, lag: null, sample: null };
+    view.element.append(h('div.title', h('h1', 'Overview'), identity), state,
+        historySection(view, { loaded: (sample) => { known.sample = sample; draw(); } }), problems, brokers);
+
+    function draw() {
+        const { overview: now, failure, lag } = known;
+        if (!now && !failure) return;
+        const [worst, ...rest] = now?.problems ?? [];
+        const notes = [...rest.map((problem) => problemNote(problem)),
+            ...(lag?.stalls ?? []).map((stall) => stallNote(stall, lag)),
+            ...(now?.advice ?? []).map((one) => note('advice', data(one.message), data(one.hint)))];
+        const more = notes.length > 0
+            && button(`${plural(notes.length, worst ? 'more finding' : 'finding')} ↓`, () => problems.focus());
+        show(state, failure ? refusal(failure) : [
+            h('ul.notes', worst ? problemNote(worst, more) : note('good', 'The cluster is healthy.', null, more)),
+            summary(known)]);
+        show(problems, notes.length > 0 && [h('h2', 'Findings'), h('ul.notes', notes)]);
+        show(brokers, now && [h('h2', 'Brokers'), brokersTable(now)]);
+        show(identity, now && ['Cluster ', data(now.clusterId, 'code'), ` · dmq ${now.release}`]);
     }
 
-    let last = null;
     view.every(5, async () => {
-        let now;
         try {
-            now = await view.get('/api/v1/overview');
+            Object.assign(known, { overview: await view.get('/api/v1/overview'), failure: null });
         } catch (error) {
             if (error.name === 'AbortError') throw error;
-            return show(state, refusal(error));
+            // An old "healthy" must not stay on the screen.
+            Object.assign(known, { overview: null, failure: error });
         }
-        known.problems = now.problems;
-        known.advice = now.advice;
-        showProblems();
-        showState(state, now, last);
-        last = now;
+        draw();
     });
     view.every(20, async () => {
         try {
-            known.standstills = (await view.get('/api/v1/lag')).standstills;
+            known.lag = await view.get('/api/v1/lag');
         } catch (error) {
             if (error.name === 'AbortError') throw error;
-            return;
+            known.lag = null;
         }
-        showProblems();
+        draw();
     });
 }
 
-function showState(element, now, last) {
-    const online = now.brokers.filter((broker) => broker.status === 'ONLINE').length;
-    show(element,
-        h('h2', 'Cluster'),
-        figures([
-            ['Brokers', `${online} of ${now.brokers.length}`, 'online'],
-            ['Topics', count(now.topicCount), plural(now.partitionCount, 'partition')],
-            ['Received', bytesPerSecond(rate(last, now, 'receivedBytes')), `by broker ${now.nodeId}`],
-            ['Sent', bytesPerSecond(rate(last, now, 'sentBytes')), `by broker ${now.nodeId}`],
-            ['Requests/s', perSecond(rate(last, now, 'requestCount')),
-                plural(now.connectionCount, 'connection')],
-        ]),
-        h('h2', 'Brokers'),
-        table([
-            { name: 'Broker', cell: (broker) => link(api`#/brokers/${broker.brokerId}`, broker.brokerId) },
-            { name: 'Address', cell: (broker) => data(`${broker.host}:${broker.port}`) },
-            { name: 'State', cell: (broker) => [
-                tag(broker.status.toLowerCase(), broker.status === 'ONLINE' ? 'good' : 'error'),
-                broker.brokerId === now.controllerId && [' ', tag('controller')]] },
-            { name: 'Free disk space', cell: (broker) => now.directories
-                .filter((directory) => directory.broker === broker.brokerId)
-                .map((directory) => h('div', directory.isOffline ? tag('failed', 'error')
-                    : `${bytes(directory.freeBytes)} of ${bytes(directory.totalBytes)}`,
-                directory.trouble && [' ', tag(directory.trouble.toLowerCase(), 'error')])) },
-        ], now.brokers, { label: 'Brokers' }),
-        h('p.quiet', 'Cluster ', data(now.clusterId, 'code'), `, dmq ${now.release}.`));
+function summary({ overview: now, lag, sample }) {
+    const online = onlineBrokers(now).length;
+    const stalled = lag?.groups.filter((group) => group.standstillCount > 0).length;
+    return figures([
+        ['Brokers online', `${online} of ${now.brokers.length}`,
+            now.controllerId < 0 ? 'no controller' : `controller ${now.controllerId}`, online < now.brokers.length && 'error'],
+        ['Topics', count(now.topicCount), plural(now.partitionCount, 'partition')],
+        ['Consumer groups', count(lag?.groups.length), lag && `${stalled || 'none'} stalled`, stalled > 0 && 'warning'],
+        ['Records in', perSecond(sample?.recordsInPerSecond), 'per second'],
+        ['Records out', perSecond(sample?.recordsOutPerSecond), 'per second'],
+    ]);
 }

@@ -3,14 +3,18 @@
 import { api, get, post, query } from './api.js';
 import { textOfBytes } from './bytes.js';
 import { bytesOfBase64, bytesOfText, decode, hex, kinds, needsSchema, partitionOfKey } from './decoders.js';
-import { confirm, data, dialog, field, h, note, options, refusal, show, table, time, visible } from './elements.js';
-import { bytes, count, perSecond, plural } from './text.js';
+import { button, confirm, data, dialog, field, h, kept, note, options, refusal, say, show, table, time }
+    from './elements.js';
+import { copy, download, recordLine } from './export.js';
+import { coloured } from './json.js';
+import { recordPath, topicPath } from './overview.js';
+import { bytes, count, isDate, perSecond, plural, time as localTime, zoneName } from './text.js';
 
-const pageSize = 100;
+const pageSize = 50;
 // What the live tail keeps. It asks once a second for the newest records only, however many there are.
 const tailSize = 200;
-// How many records a backward search reads at a time, at first and at most.
-const windows = { plain: 100, search: 5000, largest: 200000 };
+// How many of the newest records a live tail searches at most once it has fallen behind.
+const largestReach = 5000;
 // Longer text is shown when asked for.
 const longText = 20000;
 
@@ -35,31 +39,32 @@ export function recordsTab(view, content, topic) {
     // MARK: Controls
 
     const partition = h('select', options([['', 'All']]));
-    const begin = h('select', options(begins, wanted ? 'offset' : 'latest'));
+    const begin = h('select', options(begins, given.order ?? (wanted ? 'offset' : 'latest')));
     const offset = h('input', { type: 'number', min: 0, value: given.offset ?? '0' });
     const moment = h('input', { type: 'datetime-local', step: 1 });
+    if (isDate(Number(given.time))) moment.value = localTime(Number(given.time)).replace(' ', 'T');
     const inputs = Object.fromEntries(['key', 'value', 'header']
-        .map((name) => [name, h('input', { type: 'search' })]));
-    inputs.header.placeholder = 'name, or name=text';
+        .map((name) => [name, h('input', { type: 'search', value: given[name] })]));
+    inputs.header.placeholder = 'name[=text]';
     const kind = h('select', options(kinds, decoding.kind));
     const schema = h('textarea', { spellcheck: 'false', value: decoding.schema });
     const schemaPlace = h('label', 'Schema of the values', schema);
-    const [offsetPlace, momentPlace] = [field('Offset', offset), field('Time', moment)];
+    const [offsetPlace, momentPlace] = [field('Offset', offset), field(`Time (${zoneName()})`, moment)];
     const tail = h('button', { type: 'button', 'aria-pressed': 'false', onclick: () => toggleTail() }, 'Live tail');
-    const stop = h('button', { type: 'button', onclick: () => { state.run += 1; finish(); } }, 'Stop');
+    const stop = () => { state.run += 1; finish(); };
+    const save = button('Download', downloadAll, { class: 'end', title: 'Save the listed records as JSON Lines' });
     // Enabled when the partitions are known.
-    const write = h('button.end', { type: 'button', disabled: true, onclick: async () => {
+    const write = h('button', { type: 'button', disabled: true, onclick: async () => {
         if (await produce(topic, partition.options.length - 1) && !state.isTailing) search();
-    } }, 'Write a record');
-    const [summary, gaps, list] = [h('div.bar'), h('div'), h('div')];
+    } }, 'Produce record');
+    const [summary, gaps, list, more] = [h('div.bar.middle'), h('div'), h('div'), h('div')];
     content.append(
-        h('form.bar', { role: 'search', onsubmit: (event) => { event.preventDefault(); search(); } },
+        h('form.bar.panel', { role: 'search', onsubmit: (event) => { event.preventDefault(); showAddress(); search(); } },
             field('Key contains', inputs.key, { isWide: true }),
             field('Value contains', inputs.value, { isWide: true }),
             field('Header', inputs.header, { isWide: true }), field('Partition', partition), field('Order', begin),
-            offsetPlace, momentPlace, h('button.primary', 'Search'), tail),
-        h('div.bar', field('Show values as', kind), schemaPlace, write), summary, gaps, list);
-    schemaPlace.className = 'wide';
+            offsetPlace, momentPlace, field('Show values as', kind), h('button.primary', 'Search'), tail),
+        schemaPlace, h('div.bar.middle', summary, save, write), gaps, list, more);
 
     const showControls = () => {
         offsetPlace.hidden = begin.value !== 'offset';
@@ -117,6 +122,17 @@ export function recordsTab(view, content, topic) {
         }
     }
 
+    const chosenTime = () => begin.value === 'time' && moment.value ? new Date(moment.value).getTime() : null;
+
+    // The address repeats the search, in any time zone.
+    function showAddress() {
+        const address = topicPath(topic, 'records') + query({
+            ...filters(), partition: partition.value, order: begin.value === 'latest' ? null : begin.value,
+            offset: begin.value === 'offset' ? offset.value : null, time: chosenTime(),
+        });
+        if (address !== location.hash) history.pushState(null, '', address);
+    }
+
     function search() {
         if (state.isTailing) toggleTail(false);
         Object.assign(state, { records: [], isAtEnd: false, readCount: 0, rate: null, missing: new Set() });
@@ -132,44 +148,29 @@ export function recordsTab(view, content, topic) {
 
     // From a place on; each answer says where the next one continues.
     function forward() {
-        let next = { timestamp: begin.value === 'time' && moment.value ? new Date(moment.value).getTime() : null };
+        let next = { timestamp: chosenTime() };
         if (begin.value === 'offset') {
             const numbers = partition.value ? [partition.value] : partitionNumbers();
             next = { from: places(numbers.map((number) => [number, offset.value || 0])) };
         }
         return async () => {
-            const answer = await read(next);
+            const answer = await read({ order: 'oldest', ...next });
             take(answer);
-            next = { from: places(answer.partitions.map((place) => [place.partition, place.nextOffset])) };
+            next = { ...next, from: places(answer.partitions.map((place) => [place.partition, place.nextOffset])) };
             state.isAtEnd = answer.isAtEnd;
         };
     }
 
-    // From the end on, in windows: the node reads forwards.
+    // From the end on; the node merges the partitions by timestamp.
     function backward() {
-        let [bounds, size] = [null, hasFilter() ? windows.search : windows.plain];
+        let before = null;
         return async () => {
-            if (!bounds) {
-                const { partitions } = await read({ last: 1, limit: 1 });
-                bounds = partitions.map((place) => ({ ...place, before: place.endOffset }));
-            }
-            const share = Math.ceil(size / Math.max(bounds.length, 1));
-            const starts = bounds.map((place) => Math.max(place.before - share, place.startOffset));
-            const before = places(bounds.map((place) => [place.partition, place.before]));
-            let from = places(bounds.map((place, index) => [place.partition, starts[index]]));
-            const found = [];
-            for (let isDone = false; !isDone;) {
-                const answer = await read({ from, before, limit: 1000 });
-                found.push(...answer.records);
-                state.readCount += answer.readCount;
-                from = places(answer.partitions.map((place) => [place.partition, place.nextOffset]));
-                isDone = answer.isAtEnd;
-            }
-            found.sort((one, other) => other.timestamp - one.timestamp || other.offset - one.offset);
-            state.records.push(...found);
-            bounds.forEach((place, index) => { place.before = starts[index]; });
-            state.isAtEnd = bounds.every((place) => place.before <= place.startOffset);
-            if (hasFilter()) size = Math.min(size * 2, windows.largest);
+            const answer = await read({ order: 'newest', before });
+            take(answer);
+            // A partition that comes back in the middle of a search would begin again at its end.
+            before = places([...answer.partitions.map((place) => [place.partition, place.nextOffset]),
+                ...answer.missingPartitions.map((number) => [number, 0])]);
+            state.isAtEnd = answer.isAtEnd;
         };
     }
 
@@ -202,7 +203,7 @@ export function recordsTab(view, content, topic) {
         // A search looks at all new records; without one the newest are enough.
         const answer = await read({ from, last: from && hasFilter() ? reach : tailSize, limit: tailSize });
         // A search that finds more than the list holds would fall further and further behind.
-        reach = answer.isAtEnd ? null : Math.min(Math.max(answer.readCount, 1), windows.search);
+        reach = answer.isAtEnd ? null : Math.min(Math.max(answer.readCount, 1), largestReach);
         const now = performance.now();
         const sum = (entries) => entries.reduce((total, place) => total + place.endOffset, 0);
         if (ends) state.rate = (sum(answer.partitions) - sum(ends)) / (now - lastAsked) * 1000;
@@ -222,9 +223,12 @@ export function recordsTab(view, content, topic) {
                 hasFilter() || state.readCount > records.length
                     ? `${plural(records.length, 'record')} found in ${count(state.readCount)}`
                     : plural(records.length, 'record')),
-            state.isBusy && stop,
-            !state.isBusy && !state.isTailing && state.more && !state.isAtEnd
-                && h('button', { type: 'button', onclick: fill }, hasFilter() ? 'Continue the search' : 'Show more'));
+            state.isBusy && button('Stop', stop));
+        save.disabled = records.length === 0;
+        show(more,
+            !state.isTailing && state.more && !state.isAtEnd
+                && button(hasFilter() ? 'Continue the search' : 'Show more', () => { if (!state.isBusy) fill(); },
+                    { 'aria-disabled': String(state.isBusy) }));
         const missing = [...state.missing].sort((one, other) => one - other);
         show(gaps, missing.length > 0 && h('ul.notes', note('warning',
             `${missing.length === 1 ? 'Partition' : 'Partitions'} ${missing.join(', ')} could not be read: `
@@ -236,7 +240,7 @@ export function recordsTab(view, content, topic) {
                     ? 'No record matches. Text is compared exactly, with upper and lower case.'
                     : 'There are no records here.')));
         }
-        const names = ['Offset', 'Time', 'Key', 'Value', 'Size'];
+        const names = ['Partition : offset', 'Timestamp', 'Key', 'Value', 'Size'];
         const cell = (index, ...children) => h('td', {
             role: 'cell', 'data-label': names[index], class: index === 4 && 'number' }, h('div', children));
         show(list, h('div.sheet', h('table.records', { 'aria-label': 'Records', role: 'table' },
@@ -254,14 +258,14 @@ export function recordsTab(view, content, topic) {
                         cell(3, preview(record, 'value')),
                         cell(4, bytes((record.keySize ?? 0) + (record.valueSize ?? 0)))),
                     isOpen && h('tr', { role: 'row' },
-                        h('td', { colspan: 5, role: 'cell' }, state.opened.get(id))),
+                        h('td', { colspan: 5, role: 'cell' }, kept(state.opened.get(id)))),
                 ];
             })))));
     }
 
     function preview(record, name) {
         const content = bytesOf(record, name);
-        if (!content) return h('span.quiet', name === 'value' ? 'null (deletes the key)' : 'null');
+        if (!content) return h('span.quiet', name === 'value' ? 'null (tombstone)' : 'null');
         const shown = name === 'key' ? 'auto' : decoding.kind;
         let text;
         try {
@@ -272,7 +276,27 @@ export function recordsTab(view, content, topic) {
         } catch (error) {
             return h('span.invalid', error.message);
         }
-        return h('bdi.line.mono', visible(text.slice(0, 300)).replace(/[\n\t]/g, ' '));
+        return h('bdi.line.mono', coloured(text.slice(0, 300).replace(/[\n\t]/g, ' ')));
+    }
+
+    // A search returns only the beginning of a long record.
+    async function complete(record) {
+        if (!record.isCut) return record;
+        const answer = await view.get(api`/api/v1/storage/topics/${topic}/partitions/${record.partition}`
+            + query({ offset: record.offset, limit: 1 }));
+        const whole = answer.records.find((found) => found.offset === record.offset);
+        if (!whole) throw new Error(`Record ${idOf(record)} was deleted meanwhile.`);
+        return { ...whole, partition: record.partition };
+    }
+
+    async function downloadAll() {
+        try {
+            const lines = [];
+            for (const record of [...state.records]) lines.push(recordLine(await complete(record)));
+            download(`${topic}.jsonl`, lines);
+        } catch (error) {
+            if (error.name !== 'AbortError') say(`Nothing was saved. ${error.message}`);
+        }
     }
 
     async function toggle(record) {
@@ -284,15 +308,8 @@ export function recordsTab(view, content, topic) {
         state.opened.set(id, place);
         draw();
         try {
-            let whole = record;
-            if (record.isCut) {
-                const answer = await view.get(
-                    api`/api/v1/storage/topics/${topic}/partitions/${record.partition}`
-                        + query({ offset: record.offset, limit: 1 }));
-                whole = answer.records.find((found) => found.offset === record.offset);
-                if (!whole) throw new Error('The record was deleted meanwhile.');
-            }
-            state.opened.set(id, details(topic, { ...whole, partition: record.partition }, decoding));
+            const whole = await complete(record);
+            state.opened.set(id, details(topic, whole, decoding, exportButtons(topic, whole)));
         } catch (error) {
             state.opened.set(id, h('div.record', refusal(error)));
         }
@@ -317,10 +334,10 @@ const compactHex = (content) => '0x' + [...content.subarray(0, 64)]
 
 // Text of any length: the beginning, and the rest when asked for.
 function longBlock(text) {
-    const block = h('pre', { tabindex: 0 }, visible(text.slice(0, longText)));
+    const block = h('pre', { tabindex: 0 }, coloured(text.slice(0, longText)));
     if (text.length <= longText) return block;
     const button = h('button', { type: 'button', onclick: () => {
-        block.textContent = visible(text);
+        show(block, coloured(text));
         button.remove();
     } }, `Show all ${count(text.length)} characters`);
     return [block, button];
@@ -336,24 +353,35 @@ function decoded(content, decoding) {
     }
 }
 
-function details(topic, record, decoding) {
+function exportButtons(topic, record) {
+    const { partition, offset, value, valueBase64 } = record;
+    return h('div.actions',
+        (value ?? valueBase64) != null && [
+            button(value != null ? 'Copy value' : 'Copy as base64', () => copy(value ?? valueBase64)),
+            button('Download value', () => download(`${topic}-${partition}-${offset}.bin`, [bytesOf(record, 'value')]))],
+        button('Copy record', () => copy(recordLine(record))),
+        button('Copy link', () => copy(new URL(recordPath(topic, partition, offset), location.href).href)));
+}
+
+function details(topic, record, decoding, actions) {
     const value = bytesOf(record, 'value');
     return h('div.record',
-        h('p.quiet', `Partition ${record.partition}, offset ${count(record.offset)}, `,
-            h('code', new Date(record.timestamp).toISOString()), `, value of ${bytes(value?.length ?? 0)}`),
+        h('div.title', h('p.quiet', `Partition ${record.partition}, offset ${count(record.offset)}, `,
+            isDate(record.timestamp) && [h('code', new Date(record.timestamp).toISOString()), ', '],
+            `value of ${bytes(value?.length ?? 0)}`), actions),
         h('div', h('h3', 'Key'), decoded(bytesOf(record, 'key'), { kind: 'auto' })),
         record.headers.length > 0 && h('div', h('h3', 'Headers'), table([
             { name: 'Name', cell: (header) => data(header.key) },
-            { name: 'Value', cell: (header) => decoded(bytesOf(header, 'value'), { kind: 'auto' }) },
+            { name: 'Value', className: 'bare', cell: (header) => decoded(bytesOf(header, 'value'), { kind: 'auto' }) },
         ], record.headers, { label: 'Headers' })),
-        h('div', h('h3', 'Value'), decoded(value, decoding)));
+        h('div.payload', h('h3', 'Value'), decoded(value, decoding)));
 }
 
 // MARK: Writing
 
 // Resolves with true once a record is written.
 function produce(topic, partitionCount) {
-    return dialog(`Write a record to ${topic}`, (close) => {
+    return dialog(`Produce a record to ${topic}`, (close) => {
         const partition = h('select', options([['', 'By key'],
             ...Array.from({ length: partitionCount }, (_, number) => [number, number])]));
         const [key, value] = [h('input'), h('textarea', { rows: 6 })];
@@ -372,15 +400,18 @@ function produce(topic, partitionCount) {
             const chosen = partition.value !== '' ? Number(partition.value)
                 : record.key === null ? 0 : partitionOfKey(bytesOfText(record.key), partitionCount);
             const path = api`/api/v1/storage/topics/${topic}/partitions/${chosen}`;
-            const isWritten = await confirm('Write this record?', {
-                action: 'Write the record',
+            const isWritten = await confirm('Produce this record?', {
+                action: 'Produce',
                 preview: async () => {
-                    const { highWatermark } = await get(path + query({ limit: 1 }));
+                    // Unlike a fetch, this needs no permission to read.
+                    const { partitions } = await get(api`/api/v1/storage/usage/${topic}`);
+                    const end = partitions.find((one) => one.partition === chosen)?.logEndOffset;
+                    if (end == null) return { content: [], obstacle: `Partition ${chosen} is offline.` };
                     return h('div.record',
                         h('p', `Appends one record to partition ${chosen} of `, data(topic),
-                            highWatermark === 0 ? ', as its first one' : `, after offset ${count(highWatermark - 1)}`,
+                            end === 0 ? ', as its first one' : `, after offset ${count(end - 1)}`,
                             '. All groups that read the topic get it. It cannot be taken back.'),
-                        details(topic, { ...record, partition: chosen, offset: highWatermark,
+                        details(topic, { ...record, partition: chosen, offset: end,
                             timestamp: Date.now() }, { kind: 'auto' }));
                 },
                 run: () => post(path, record),
@@ -390,7 +421,7 @@ function produce(topic, partitionCount) {
         };
         return h('form.fields', { onsubmit: submit },
             field('Key (empty: none)', key), field('Value', value),
-            h('label', h('span', isNull, ' No value: deletes the key in a compacted topic')),
+            h('label', h('span', isNull, ' Tombstone: deletes the key in a compacted topic')),
             field('Headers', headers), field('Partition', partition),
             h('div.actions', h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
                 h('button.primary', 'Preview')));

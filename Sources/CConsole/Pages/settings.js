@@ -21,13 +21,13 @@ function readable(name, value) {
 
 /* Shows the settings at a path. With `canChange` they have a button that changes them there; `effect(changes)`
    says what a change does beside the new value. */
-export function settingsTable(view, content, path, { canChange = false, effect } = {}) {
+export function settingsTable(view, content, path, { canChange = false, effect, pageSize } = {}) {
     const search = h('input', { type: 'search', placeholder: 'Filter', 'aria-label': 'Filter settings' });
     const source = h('select', { 'aria-label': 'Source' },
         options([['', 'All sources'], ['set', 'Not default'], ...Object.entries(sources)]));
     const list = h('div');
     let settings = null;
-    content.append(h('div.bar', h('label.wide', search), h('label', source)), list);
+    content.append(h('div.bar', h('label.filter', search), h('label', source)), list);
 
     function draw() {
         if (!settings) return;
@@ -36,19 +36,20 @@ export function settingsTable(view, content, path, { canChange = false, effect }
             (setting.name.includes(text) || setting.meaning?.toLowerCase().includes(text))
             && (!source.value || setting.source === source.value
                 || (source.value === 'set' && setting.source !== 'DEFAULT')));
+        found.sort((one, other) => (one.source === 'DEFAULT') - (other.source === 'DEFAULT'));
         show(list, table([
             { name: 'Setting', className: 'whole', cell: (setting) => [h('code', setting.name),
                 setting.meaning && h('small', setting.meaning.replaceAll('`', ''))] },
-            { name: 'Value', className: 'value', cell: (setting) => setting.isSensitive
+            { name: 'Value', className: 'value bare', cell: (setting) => setting.isSensitive
                 ? h('span.quiet', 'hidden')
                 : setting.value == null || setting.value === '' ? h('span.quiet', 'none')
                     : [data(setting.value, 'code'), h('small', readable(setting.name, setting.value))] },
-            { name: 'Source', cell: (setting) => tag(sources[setting.source],
-                setting.source === 'DEFAULT' ? '' : 'good') },
-            ...(canChange ? [{ name: 'Change', cell: (setting) => h('button', {
+            { name: 'Source', className: 'bare', cell: (setting) => tag(sources[setting.source],
+                setting.source === 'DEFAULT' ? '' : 'accent') },
+            ...(canChange ? [{ name: 'Change', className: 'row-actions', cell: (setting) => h('button', {
                 type: 'button', 'aria-label': `Change ${setting.name}`, onclick: () => change(setting) },
             'Change') }] : []),
-        ], found, { label: 'Settings', empty: 'No setting matches.' }));
+        ], found, { label: 'Settings', pageSize, empty: 'No setting matches.' }));
     }
 
     function change(setting) {

@@ -5,6 +5,11 @@ const unknown = '–';
 
 export const count = (value) => value == null ? unknown : numbers.format(value);
 
+const shortNumbers = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
+export const shortCount = (value) => value >= 100000 ? shortNumbers.format(value) : count(value);
+
+export const brokerList = (ids) => `${ids.length === 1 ? 'broker' : 'brokers'} ${ids.join(', ')}`;
+
 export const plural = (value, one, many = one + 's') => `${count(value)} ${value === 1 ? one : many}`;
 
 export function bytes(value) {
@@ -26,12 +31,31 @@ export function duration(milliseconds) {
     return `${Math.round(seconds / 86400)} days`;
 }
 
+export const latency = (milliseconds) => milliseconds != null && milliseconds < 10
+    ? `${Number(milliseconds.toPrecision(2))} ms` : duration(milliseconds);
+
+const two = (number) => String(number).padStart(2, '0');
+
+export function clock(milliseconds) {
+    const date = new Date(milliseconds);
+    return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+}
+
+// The browser's time zone at a moment: "UTC", "UTC-5" or "UTC+5:30".
+export function zone(milliseconds) {
+    const offset = -Math.round(new Date(milliseconds).getTimezoneOffset());
+    const [hours, minutes] = [Math.floor(Math.abs(offset) / 60), Math.abs(offset) % 60];
+    return offset === 0 ? 'UTC' : `UTC${offset < 0 ? '-' : '+'}${hours}${minutes ? `:${two(minutes)}` : ''}`;
+}
+
+export const zoneName = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+// Records can have any 64-bit timestamp, but Date ends in the year 275760.
+export const isDate = (milliseconds) => milliseconds >= 0 && !Number.isNaN(new Date(milliseconds).getTime());
+
 export function time(milliseconds) {
     const date = new Date(milliseconds);
-    if (milliseconds == null || milliseconds < 0 || Number.isNaN(date.getTime())) return unknown;
-    const two = (number) => String(number).padStart(2, '0');
-    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} `
-        + `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${clock(milliseconds)}`;
 }
 
 // "in 3 h" or "5 min ago".

@@ -1,15 +1,29 @@
 // Topics: their sizes, rates and settings, and what retention deletes next.
 
 import { api, post, call } from './api.js';
-import { recordPath, topicPath } from './overview.js';
-import { confirm, data, dialog, field, figures, h, link, refusal, show, table, tag, time } from './elements.js';
+import { stateTag } from './groups.js';
+import { changeForm } from './lists.js';
+import { groupPath, recordPath, topicPath } from './overview.js';
+import { button, confirm, data, dialog, field, figures, h, link, note, omissions, options, refusal, show, table, tag, time }
+    from './elements.js';
 import { recordsTab } from './records.js';
 import { settingsTable } from './settings.js';
 import { bytes, count, duration, perSecond, plural, rate } from './text.js';
 
 // More topics are not measured all at once: only those on the page are.
 const measuredAtOnce = 500;
-const rowsOfPage = 100;
+
+// Without a controller the metadata keep dead leaders: `missing` counts those that have not responded.
+const healthTags = ({ offlinePartitions: offline, underReplicatedPartitions: short }, missing) => [
+    missing > offline && [tag(`${count(missing - offline)} unreachable`, 'error'), ' '],
+    offline > 0 && [tag(`${count(offline)} offline`, 'error'), ' '],
+    short > 0 && tag(`${count(short)} under-replicated`, 'warning'),
+    missing === 0 && !offline && !short && tag('healthy', 'good'),
+];
+
+// A sum over `total` partitions, of which `missing` could not be measured.
+const partial = (text, missing, total) => !missing ? text : missing >= total ? 'unknown'
+    : h('span', { title: `without ${plural(missing, 'offline partition')}` }, `≥ ${text}`);
 
 // When retention deletes something next: by time, or by size.
 function deletion(next) {
@@ -21,59 +35,57 @@ function deletion(next) {
 export function topicsPage(view) {
     const state = { column: 0, descending: false };
     const list = h('section');
-    let [topics, usage, old, first] = [[], new Map(), new Map(), 0];
+    let [topics, usage, old] = [[], new Map(), new Map()];
     const search = h('input', { type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name' });
     const internal = h('input', { type: 'checkbox' });
-    search.oninput = internal.onchange = () => { first = 0; measure(); };
+    const changed = () => { draw(); if (!isSmall()) refresh(); };
+    search.oninput = internal.onchange = changed;
     view.element.append(
         h('div.title', h('h1', 'Topics'), h('div.actions',
             h('button.primary', { type: 'button', onclick: createTopic }, 'Create topic'))),
-        h('div.bar', h('label.wide', search), h('label', h('span', internal, ' Internal topics'))), list);
+        h('div.bar.middle', h('label.filter', search), h('label', h('span', internal, ' Internal topics'))), list);
 
     const shown = () => topics.filter((topic) => (internal.checked || !topic.isInternal)
         && topic.topicName.toLowerCase().includes(search.value.toLowerCase()));
     const isSmall = () => topics.length <= measuredAtOnce;
-    const page = () => isSmall() ? shown() : shown().slice(first, first + rowsOfPage);
 
     function draw() {
         const of = (topic) => usage.get(topic.topicName);
-        const written = (topic) => of(topic) && rate(old.get(topic.topicName), of(topic), 'writtenCount');
+        // A partition that comes back would count as written just now.
+        const written = (topic) => of(topic) && of(topic).missingPartitions === old.get(topic.topicName)?.missingPartitions
+            ? rate(old.get(topic.topicName), of(topic), 'writtenCount') : null;
+        const sum = (topic, text) => partial(text, of(topic)?.missingPartitions, topic.numPartitions);
         const measured = (value) => isSmall() ? value : undefined;
         const found = shown();
         show(list, table([
             { name: 'Topic', order: (topic) => topic.topicName, cell: (topic) => [
                 link(topicPath(topic.topicName), topic.topicName), topic.isInternal && [' ', tag('internal')]] },
+            { name: 'Status', className: 'badge', cell: (topic) => healthTags(topic, of(topic)?.missingPartitions),
+                order: (topic) => topic.offlinePartitions ? 0 : topic.underReplicatedPartitions ? 1 : 2 },
             { name: 'Partitions', isNumber: true, order: (topic) => topic.numPartitions,
-                cell: (topic) => [count(topic.numPartitions),
-                    topic.replicationFactor > 1 && h('small', `${topic.replicationFactor} replicas`)] },
+                cell: (topic) => count(topic.numPartitions) },
+            { name: 'Replicas', isNumber: true, isMinor: true, order: (topic) => topic.replicationFactor,
+                cell: (topic) => count(topic.replicationFactor) },
             { name: 'Records', isNumber: true, order: measured((topic) => of(topic)?.recordCount),
-                cell: (topic) => count(of(topic)?.recordCount) },
+                cell: (topic) => sum(topic, count(of(topic)?.recordCount)) },
             { name: 'Size', isNumber: true, order: measured((topic) => of(topic)?.sizeBytes),
-                cell: (topic) => bytes(of(topic)?.sizeBytes) },
-            { name: 'Records/s', isNumber: true, order: measured(written),
+                cell: (topic) => sum(topic, bytes(of(topic)?.sizeBytes)) },
+            { name: 'Records/s', isNumber: true, isMinor: true, order: measured(written),
                 cell: (topic) => perSecond(written(topic)) },
-            { name: 'Next deletion', order: measured((topic) => -(of(topic)?.nextDeletion?.time ?? Infinity)),
-                cell: (topic) => of(topic) ? deletionOf(topic, of(topic).nextDeletion) : '–' },
-        ], page(), {
-            label: 'Topics', state, changed: draw,
+            { name: 'Next deletion', isMinor: true,
+                order: measured((topic) => -(of(topic)?.nextDeletion?.time ?? Infinity)),
+                cell: (topic) => of(topic)?.missingPartitions < topic.numPartitions
+                    ? deletionOf(topic, of(topic).nextDeletion) : '–' },
+        ], found, {
+            label: 'Topics', state, changed,
             empty: topics.length ? 'No topic has this in its name.' : 'There are no topics yet. Create one, or '
                 + 'write a record: echo hello | dmq produce greetings',
-        }), !isSmall() && found.length > rowsOfPage && h('div.bar',
-            h('span.quiet', `${count(first + 1)} to ${count(Math.min(first + rowsOfPage, found.length))} of `
-                + plural(found.length, 'topic')),
-            h('button', { type: 'button', disabled: first === 0, onclick: () => turn(-1) }, 'Previous'),
-            h('button', { type: 'button', disabled: first + rowsOfPage >= found.length, onclick: () => turn(1) },
-                'Next')));
-    }
-
-    function turn(direction) {
-        first += direction * rowsOfPage;
-        measure();
+        }));
     }
 
     async function measure() {
         draw();
-        const names = page().map((topic) => topic.topicName);
+        const names = state.rows.map((topic) => topic.topicName);
         if (names.length === 0) return;
         const answer = await view.get('/api/v1/storage/usage'
             + (isSmall() ? '' : `?topics=${encodeURIComponent(names.join(','))}`));
@@ -83,14 +95,14 @@ export function topicsPage(view) {
         draw();
     }
 
-    view.every(5, async () => {
+    const refresh = view.every(5, async () => {
         topics = (await view.get('/api/v1/metadata/topics')).topics;
         await measure();
     });
 }
 
 const deletionOf = (topic, next) => next
-    ? [deletion(next), h('small', `${bytes(next.sizeBytes)} of partition ${next.partition}`)] : 'none';
+    ? [deletion(next), h('span.quiet', ` · ${bytes(next.sizeBytes)}`)] : 'none';
 
 function createTopic() {
     dialog('Create a topic', (close) => {
@@ -99,13 +111,19 @@ function createTopic() {
         const partitions = h('input', { type: 'number', min: 1, placeholder: 'default of the cluster' });
         const replicas = h('input', { type: 'number', min: 1, placeholder: 'default of the cluster' });
         const retention = h('input', { placeholder: '7d, 12h, -1 for ever' });
+        const policy = h('select', options([['', 'default of the cluster'],
+            ...['delete', 'compact', 'compact,delete'].map((one) => [one, one])]));
         const [effect, failure] = [h('p.quiet'), h('div')];
         const counted = (input, word) => input.value
             ? plural(Number(input.value), word) : `the default number of ${word}s`;
-        name.oninput = partitions.oninput = replicas.oninput = retention.oninput = () => show(effect,
-            'Creates ', data(name.value || 'a topic'), ` with ${counted(partitions, 'partition')} and `
-            + `${counted(replicas, 'replica')}. Records are kept for `,
-            data(retention.value === '-1' ? 'ever' : retention.value || 'the default time'), '.');
+        name.oninput = partitions.oninput = replicas.oninput = retention.oninput = policy.onchange = () => {
+            retention.disabled = policy.value === 'compact';
+            show(effect, 'Creates ', data(name.value || 'a topic'), ` with ${counted(partitions, 'partition')} and `
+                + `${counted(replicas, 'replica')}.`,
+            policy.value.includes('compact') && ' Compaction keeps the latest record of each key.',
+            !retention.disabled && [' Records are kept for ',
+                data(retention.value === '-1' ? 'ever' : retention.value || 'the default time'), '.']);
+        };
         name.oninput();
         const submit = async (event) => {
             event.preventDefault();
@@ -114,7 +132,10 @@ function createTopic() {
                 await post('/api/v1/metadata/topics', {
                     topicName: name.value, numPartitions: number(partitions),
                     replicationFactor: number(replicas),
-                    config: retention.value ? { 'retention.ms': retention.value } : undefined,
+                    config: {
+                        'cleanup.policy': policy.value || undefined,
+                        'retention.ms': (!retention.disabled && retention.value) || undefined,
+                    },
                 });
                 close();
                 location.hash = topicPath(name.value);
@@ -123,8 +144,8 @@ function createTopic() {
             }
         };
         return h('form.fields', { onsubmit: submit },
-            field('Name', name), field('Partitions', partitions), field('Replicas', replicas),
-            field('Keep records for', retention), effect, failure,
+            field('Name', name), h('div.pair', field('Partitions', partitions), field('Replication factor', replicas),
+                field('Cleanup policy', policy), field('Retention', retention)), effect, failure,
             h('div.actions', h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
                 h('button.primary', 'Create')));
     });
@@ -132,25 +153,64 @@ function createTopic() {
 
 // MARK: One topic
 
-const tabs = [['', 'Partitions'], ['records', 'Records'], ['settings', 'Settings']];
+const tabs = [['records', 'Records'], ['partitions', 'Partitions'], ['consumers', 'Consumers'],
+    ['settings', 'Configuration']];
 
 export function topicPage(view) {
-    const [name, tab = ''] = view.parts;
+    const [name, tab = 'records'] = view.parts;
     view.title(name);
-    const content = h('section');
+    const [content, facts] = [h('section'), h('span.facts')];
+    view.every(5, async () => {
+        const topic = await view.get(api`/api/v1/metadata/topics/${name}`).catch(() => null);
+        // The tab below reports the error.
+        show(facts, topic && [healthTags(topic),
+            h('span.quiet', `${plural(topic.numPartitions, 'partition')} · replication factor ${topic.replicationFactor}`)]);
+    });
     view.element.append(
         h('div', h('p.crumbs', h('a', { href: '#/topics' }, 'Topics')),
-            h('div.title', h('h1', data(name)), h('div.actions',
+            h('div.title', h('h1', data(name)), facts, h('div.actions',
+                tab === 'partitions' && button('Add partitions', () => addPartitions(name)),
                 h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete topic')))),
         h('nav.tabs', { 'aria-label': 'Parts of the topic' }, tabs.map(([path, title]) =>
             h('a', { href: topicPath(name, path), 'aria-current': path === tab && 'page' }, title))), content);
     if (tab === 'records') return recordsTab(view, content, name);
+    if (tab === 'consumers') return consumersTab(view, content, name);
     if (tab === 'settings') {
         return settingsTable(view, content, api`/api/v1/metadata/topics/${name}/settings`, {
             canChange: true, effect: (changes) => effectOnRetention(name, changes),
         });
     }
     partitionsTab(view, content, name);
+}
+
+function consumersTab(view, content, name) {
+    view.every(10, async () => {
+        const answer = await view.get(api`/api/v1/metadata/topics/${name}/groups`);
+        show(content, h('ul.notes', omissions('Groups', answer)), table([
+            { name: 'Group', cell: (group) => link(groupPath(group.groupId), group.groupId) },
+            { name: 'State', className: 'badge', cell: (group) => stateTag(group.state) },
+            { name: 'Members', isNumber: true, cell: (group) => count(group.memberCount) },
+            { name: 'Lag (offsets)', isNumber: true, cell: (group) => count(group.lag) },
+        ], answer.groups, { label: 'Consumers', empty: 'No consumer group that you may see reads this topic.' }));
+    });
+}
+
+function addPartitions(name) {
+    const total = h('input', { type: 'number', min: 2, required: true });
+    const path = api`/api/v1/metadata/topics/${name}`;
+    changeForm(`Add partitions to ${name}`, field('New number of partitions', total), () => {
+        const body = { numPartitions: Number(total.value) };
+        return {
+            action: 'Add partitions', done: `${name} has ${plural(body.numPartitions, 'partition')}.`,
+            preview: async () => {
+                const [topic] = await Promise.all([call('GET', path), post(`${path}/partitions?preview=true`, body)]);
+                return h('p', `Grows the topic from ${count(topic.numPartitions)} to ${count(body.numPartitions)} `
+                    + 'partitions. This cannot be undone. Keys map to other partitions afterwards, so consumers may '
+                    + 'see new records of a key before old ones.');
+            },
+            run: () => post(`${path}/partitions`, body),
+        };
+    });
 }
 
 function partitionsTab(view, content, name) {
@@ -160,33 +220,36 @@ function partitionsTab(view, content, name) {
             view.get(api`/api/v1/metadata/topics/${name}`), view.get(api`/api/v1/storage/usage/${name}`)]);
         const partitions = usage.partitions.map((partition, index) => ({ ...topic.partitions[index], ...partition }));
         const sum = (key) => partitions.reduce((total, partition) => total + (partition[key] ?? 0), 0);
-        const now = { timestamp: Date.now(), written: sum('logEndOffset') };
+        const missing = partitions.filter((partition) => partition.logEndOffset == null).length;
+        const without = missing > 0 && `without ${plural(missing, 'offline partition')}`;
+        const now = { timestamp: Date.now(), written: sum('logEndOffset'), missing };
+        if (last?.missing !== missing) last = null;
         const next = partitions.map((partition) => partition.nextDeletion).filter(Boolean)
             .sort((one, other) => (one.time ?? Infinity) - (other.time ?? Infinity))[0];
         show(content,
             figures([
-                ['Size', bytes(sum('sizeBytes')), 'one replica of each partition'],
-                ['Records', count(sum('logEndOffset') - sum('logStartOffset'))],
+                ['Size', partial(bytes(sum('sizeBytes')), missing, partitions.length), without || 'without replication'],
+                ['Records', partial(count(sum('logEndOffset') - sum('logStartOffset')), missing, partitions.length), without],
                 ['Records/s', perSecond(rate(last, now, 'written'))],
                 ['Next deletion', deletion(next), next && `${count(next.lastOffset - next.firstOffset + 1)} `
                     + `records, ${bytes(next.sizeBytes)}`],
             ]),
-            nextDeletion(name, next),
+            (next || !missing) && nextDeletion(name, next),
             table([
                 { name: 'Partition', cell: (partition) => h('a', {
                     href: recordPath(name, partition.partition, partition.logStartOffset ?? 0) },
-                partition.partition) },
-                { name: 'Leader', cell: (partition) => partition.leader < 0 ? tag('none', 'error')
-                    : h('a', { href: api`#/brokers/${partition.leader}` }, `broker ${partition.leader}`) },
-                { name: 'Replicas on', cell: (partition) => partition.replicas.map((id, index) => [
-                    index > 0 ? ', ' : 'broker ', partition.isr.includes(id) ? id : tag(`${id} not in sync`, 'warning')]) },
+                `Partition ${partition.partition}`) },
+                { name: 'Leader', className: 'badge', cell: (partition) => partition.leader < 0 ? tag('offline', 'error')
+                    : h('a', { href: api`#/brokers/${partition.leader}` }, `Broker ${partition.leader}`) },
+                { name: 'Replicas', cell: (partition) => partition.replicas.map((id) => [
+                    partition.isr.includes(id) ? tag(id) : tag(`${id} out of sync`, 'warning'), ' ']) },
                 { name: 'Offsets', isNumber: true, cell: (partition) => partition.logEndOffset == null ? '–'
                     : partition.logEndOffset === partition.logStartOffset ? 'empty'
                         : `${count(partition.logStartOffset)} to ${count(partition.logEndOffset - 1)}` },
                 { name: 'Size', isNumber: true, cell: (partition) => bytes(partition.sizeBytes) },
-                { name: 'Next deletion', cell: (partition) => partition.nextDeletion
-                    ? [deletion(partition.nextDeletion), h('small', 'up to offset '
-                        + count(partition.nextDeletion.lastOffset))] : 'none' },
+                { name: 'Next deletion', isMinor: true, cell: (partition) => partition.nextDeletion
+                    ? [deletion(partition.nextDeletion), h('span.quiet', ' · up to offset '
+                        + count(partition.nextDeletion.lastOffset))] : partition.sizeBytes == null ? '–' : 'none' },
             ], partitions, { label: 'Partitions' }));
         last = now;
     });
@@ -196,7 +259,7 @@ function nextDeletion(name, next) {
     if (!next) {
         return h('p.quiet', 'Retention deletes nothing: ', h('code', 'cleanup.policy'), ' is compact, ',
             'no limit is set, or there are no records. ',
-            h('a', { href: topicPath(name, 'settings') }, 'See the settings'), '.');
+            h('a', { href: topicPath(name, 'settings') }, 'See the configuration'), '.');
     }
     return h('p.quiet',
         'Retention deletes whole segments. Next are ',
@@ -233,16 +296,24 @@ async function effectOnRetention(name, changes) {
 
 function remove(name) {
     confirm('Delete a topic', {
-        action: 'Delete topic', isDangerous: true,
+        action: 'Delete topic', isDangerous: true, typedName: name,
         preview: async () => {
             const [usage, lag] = await Promise.all([
-                call('GET', api`/api/v1/storage/usage/${name}`), call('GET', '/api/v1/groups')]);
+                call('GET', api`/api/v1/storage/usage/${name}`),
+                call('GET', api`/api/v1/metadata/topics/${name}/groups`)]);
+            const missing = usage.partitions.filter((partition) => partition.logEndOffset == null).length;
             const records = usage.partitions.reduce((total, partition) =>
                 total + partition.logEndOffset - partition.logStartOffset, 0);
             const size = usage.partitions.reduce((total, partition) => total + partition.sizeBytes, 0);
-            return h('div', h('p', 'Deletes ', h('strong', data(name)), ` with ${plural(records, 'record')} `
+            return h('div.preview', h('p', 'Deletes ', h('strong', data(name)), ` with ${plural(records, 'record')} `
                 + `(${bytes(size)}) in ${plural(usage.partitions.length, 'partition')}. This cannot be undone.`),
-            lag.groups.length > 0 && h('p.quiet', `Offsets of groups in this topic are deleted as well.`));
+            h('ul.notes',
+                missing > 0 && note('warning', `The records of ${plural(missing, 'offline partition')} are not `
+                    + 'counted, and are deleted too.'),
+                lag.groups.length > 0 && note('warning', ['Read by ', lag.groups.map((group, index) =>
+                    [index > 0 && ', ', data(group.groupId), ` (${plural(group.memberCount, 'member')})`]), '.'],
+                'Their offsets in this topic are deleted as well.'),
+                omissions('Groups', lag)));
         },
         run: () => call('DELETE', api`/api/v1/metadata/topics/${name}`),
         done: () => { location.hash = '#/topics'; return `${name} is deleted.`; },
