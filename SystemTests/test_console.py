@@ -23,3 +23,24 @@ def test_a_login_gives_the_permissions_of_the_user(system):
 @pytest.mark.seconds(40)
 def test_every_page_of_two_brokers_is_shown_and_a_partition_is_moved(system):
     system.scenario("console_pages.py", attempts=LIBRDKAFKA_ATTEMPTS)
+
+
+@pytest.mark.seconds(15)
+def test_users_acls_quotas_and_transactions_are_managed_by_keyboard_behind_a_proxy(system):
+    users = {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "super.users": "User:admin"}
+    broker = system.broker({**listener("SASL_PLAINTEXT"), **PLAIN_ADMIN, **AUTHORIZER, **users})
+    system.script("console_access.py", broker.address)
+    assert broker.stop() == 0
+
+
+@pytest.mark.seconds(10)
+def test_records_are_ordered_linked_and_exported_and_charts_are_read(system):
+    broker = system.broker()
+    system.script("console_records.py", broker.address, system.new_path("downloads"))
+    assert broker.stop() == 0
+
+
+@pytest.mark.release
+@pytest.mark.seconds(60)
+def test_pages_stay_true_while_three_brokers_fail_in_turn(system):
+    system.scenario("console_outage.py")

@@ -5,6 +5,7 @@ group stands still, the next deletion of a topic, and a change of offsets with i
 """
 
 import argparse
+import base64
 import json
 import struct
 import sys
@@ -85,7 +86,7 @@ class Person:
         self.browser.look(width, theme)
         self.browser.open("about:blank")
         self.browser.open(f"http://{self.address}/")
-        self.sees("Problems")
+        self.sees("Brokers online")
 
     def sees(self, *texts):
         found = " || ".join(f"document.body?.innerText.includes({json.dumps(text)})" for text in texts)
@@ -93,7 +94,7 @@ class Person:
 
     FIND = """(() => {
         const all = [...(document.querySelector('dialog:last-of-type') ?? document).querySelectorAll('a, button')];
-        return all.find((one) => one.checkVisibility() && (one.innerText.trim() === TEXT));
+        return all.find((one) => one.checkVisibility() && [one.innerText.trim(), one.ariaLabel].includes(TEXT));
     })()"""
 
     def find(self, text):
@@ -134,7 +135,7 @@ class Person:
 
 
 def record(person, act):
-    person.sees(f"Group {GROUP} stands still")
+    person.sees(f"Group {GROUP} is stalled")
     act("Show the record")
     person.sees("key-7")
     person.browser.wait("document.querySelector('tr.wanted') !== null")
@@ -143,15 +144,18 @@ def record(person, act):
 
 def deletion(person, act):
     act("Topics")
-    person.sees("in 5 h")
+    person.browser.wait("document.querySelector('[data-label=Status] .good') !== null")
     act(TOPIC)
+    person.sees("Key contains")
+    act("Partitions")
+    person.sees("in 5 h")
     person.sees("Retention deletes whole segments. Next are offsets 0 to 38 of partition 0")
 
 
 def offsets(person, act):
     act("Show the group")
     person.sees("No member of the group is running.")
-    act("Change offsets")
+    act("Reset offsets")
     act("Preview")
     person.sees("The group reads 7 records again and skips 0.")
 
@@ -175,7 +179,7 @@ def check(address):
             journey(person, person.press)
         say("three journeys with the keyboard")
         # The preview of the last journey is still there.
-        person.press("Change the offsets")
+        person.press("Reset the offsets")
         person.sees("The offsets of 1 partition are changed.")
         moved = ask(address, f"/api/v1/groups/{GROUP}")["offsets"][0]["offset"]
         assert moved == 0, moved
@@ -268,23 +272,23 @@ def actions(person):
     browser.open(f"http://{person.address}/#/topics")
     person.click("Create topic")
     fill("Name", "shop.events")
-    fill("Keep", "2d")
+    fill("Retention", "2d")
     person.sees("of replicas. Records are kept for 2d.")
     person.click("Create")
     browser.wait("location.hash === '#/topics/shop.events'")
     # People click before responses have arrived.
     browser.delay(300)
     person.click("Records")
-    person.click("Write a record")
+    person.click("Produce record")
     fill("Key", "k1")
     fill("Value", '{"a": 1}')
     person.click("Preview")
     person.sees("Appends one record to partition 0 of shop.events, as its first one.")
     browser.delay(0)
     person.clicks = 0
-    person.click("Write the record")
+    person.click("Produce")
     person.sees("Written at offset 0")
-    person.click("Settings")
+    person.click("Configuration")
     browser.wait("document.querySelector('[aria-label=\"Change retention.ms\"]') !== null")
     browser.run("document.querySelector('[aria-label=\"Change retention.ms\"]').click()")
     fill("Value", "1h")
@@ -295,10 +299,9 @@ def actions(person):
     person.clicks = 0
     person.click("Delete topic")
     person.sees("with 1 record")
-    browser.key("Enter")
-    browser.wait("document.querySelector('dialog') === null")
-    person.click("Delete topic")
-    person.sees("with 1 record")
+    for part in ("shop.event", "s"):
+        assert browser.run(f"{person.find('Delete topic')}.disabled"), "deletes before the name is typed"
+        browser.type(part)
     person.click("Delete topic")
     person.sees("shop.events is deleted.")
     say("a topic is created, written, changed and deleted")
@@ -348,11 +351,11 @@ def login(address):
         person = Person(browser, address)
         browser.look(1440, "light")
         browser.open(f"http://{address}/#/topics")
+        person.sees("Sign in to dmq")
+        browser.wait("document.activeElement.name === 'username'")
+        browser.type("alice")
+        browser.key("Tab")
         for password in ("wrong", "pässword"):
-            person.sees("Sign in to dmq")
-            browser.wait("document.activeElement.name === 'username'")
-            browser.type("alice")
-            browser.key("Tab")
             browser.type(password)
             browser.key("Enter")
             if password == "wrong":
@@ -360,13 +363,13 @@ def login(address):
         person.sees("shown")
         assert not browser.run("document.body.innerText.includes('hidden')")
         browser.run("location.hash = '#/'")
-        person.sees("Ask an administrator for the permission")
+        person.sees("User:alice lacks the permission Describe on the cluster.")
         kept = browser.run("JSON.stringify([localStorage, sessionStorage, document.cookie, location.href])")
-        assert "ssword" not in kept and "alice" not in kept, kept
+        assert "ssword" not in kept and base64.b64encode("alice:pässword".encode()).decode() not in kept, kept
         assert browser.faults == [], browser.faults
         person.click("Sign out")
         person.sees("Sign in to dmq")
-    say("a login with the permissions of the user, which the browser does not keep")
+    say("a login with the permissions of the user, whose password the browser does not keep")
 
 
 def main():

@@ -19,12 +19,13 @@ from replicas import online_count
 # Each with a text that it shows.
 PAGES = {
     "overview": ("", "Show the record"), "topics": ("topics", "in 5 h"),
-    "topic": (f"topics/{TOPIC}", "Retention deletes"),
+    "topic": (f"topics/{TOPIC}/partitions", "Retention deletes"),
     "records": (f"topics/{TOPIC}/records?partition=0&offset=7", "Headers"),
     "settings": (f"topics/{TOPIC}/settings", "retention.ms"), "groups": ("groups", "consumer (KIP-848)"),
     "stuck": (f"groups/{GROUP}", "Skip the record"), "members": ("groups/shipping", "packer"),
-    "brokers": ("brokers", "Controllers"), "broker": ("brokers/2", "node.id"),
-    "balance": ("balance", "Moves left"),
+    "brokers": ("brokers", "Controllers"), "broker": ("brokers/2", "settings file"),
+    "balance": ("balance", "Moves left"), "consumers": ("topics/tiny/consumers", "shipping"),
+    "acls": ("acls", "Authorization is off"),
     "rejections": ("rejections", "raise max.message.bytes")}
 
 
@@ -48,6 +49,8 @@ def check_looks(person, name, folder):
     for width, theme in itertools.product((375, 1440), ("dark", "light") if folder else ("light",)):
         person.browser.look(width, theme)
         person.fits(width)
+        height = person.browser.run("document.documentElement.scrollHeight")
+        assert height < 4500, f"{name} is {height} pixels high in a window of {width}"
         if folder:
             picture = person.browser.call("Page.captureScreenshot")["data"]
             (folder / f"{name}-{width}-{theme}.png").write_bytes(base64.b64decode(picture))
@@ -116,12 +119,12 @@ def check_retention(person):
 def check_move(person, folder):
     def show():
         visit(person, "brokers", "Controllers")
-        person.sees("Without a leader")
+        person.sees("Under min ISR")
         fill(person, "All partitions", "tiny")
         person.click("Show")
 
     show()
-    person.click("Move")
+    person.click("Reassign")
     fill(person, "Brokers with", "2, 1")
     person.click("Preview")
     person.sees("to broker 2.")
@@ -170,10 +173,11 @@ def main():
     wait_for("an assignment", lambda: consumer.poll(0.05) is None and consumer.assignment())
     with Browser() as browser:
         person = Person(browser, address)
+        browser.look(1440, "light")
         for name, (path, text) in PAGES.items():
             visit(person, path, text)
             check_looks(person, name, options.screenshots)
-        visit(person, "groups", "running")
+        visit(person, "groups", "Stable")
         consumer.close()
         check_move(person, options.screenshots)
         check_balance(person)

@@ -46,11 +46,12 @@ function plot({ series, format, isSize }, { points, start, end, intervalMs, sele
             return [svg('path', { class: 'area', d: `${line}V100H${x(run[0].timestamp)}z` }),
                 svg('path', { class: run.length === 1 ? 'curve dot' : 'curve', d: line })];
         })));
+    const label = (value) => value ? format(value).replace('.0 ', ' ') : '0';
     const cursor = selected && `${x(selected.timestamp)}%`;
     return svg('svg', { 'aria-hidden': 'true' },
         [0, top / 2, top].map((value) => [
             svg('line', { class: 'grid', x1: 0, x2: '100%', y1: `${y(value)}%`, y2: `${y(value)}%` }),
-            svg('text', { x: -8, y: `${y(value)}%`, dy: 4, 'text-anchor': 'end' }, value ? format(value) : '0')]),
+            svg('text', { x: -8, y: `${y(value)}%`, dy: 4, 'text-anchor': 'end' }, label(value))]),
         timeTicks(start, end).map((tick) =>
             svg('text', { x: `${x(tick)}%`, y: '100%', dy: 17, 'text-anchor': 'middle' }, clock(tick).slice(0, 5))),
         svg('svg', { viewBox: '0 0 100 100', preserveAspectRatio: 'none' }, curves),

@@ -221,7 +221,7 @@ export function confirm(title, { preview, action, run, done, isDangerous, typedN
             // A key that is held down must not delete anything.
             if (!obstacle && !isDangerous) button.focus();
         }, (error) => show(place, refusal(error)));
-        return [place, typedName && field(`Type ${typedName} to confirm`, typed), h('div.actions',
+        return [place, typedName && field(`Type “${typedName}” to confirm`, typed), h('div.actions',
             h('button', { type: 'button', onclick: () => close(false) }, 'Cancel'), button)];
     });
 }
