@@ -217,7 +217,7 @@ let package = Package(
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
                 "Transport",
                 "Security",
-                "ClusterRules", "Broker", "CMicrohttpd", "CConsole",
+                "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole",
             ]),
 
         // Level 6: the generator of KafkaProtocol.
@@ -309,7 +309,8 @@ let package = Package(
                 "Base", "SystemIO", "Security", "RecordFormat", "KafkaProtocol", "Transport", "NodeLinks",
                 "DMQClient", "EmbeddedBroker",
             ]),
-        tests("AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "ClusterRules", "AdminHTTP"]),
+        tests(
+            "AdminHTTPTests", ["Base", "TextFormats", "RecordFormat", "ClusterRules", "Broker", "AdminHTTP"]),
         .target(name: "CStableHashing", path: "Tests/StableHashing"),
         tests(
             "ClusterTests",

@@ -24,6 +24,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     let settings: HTTPSettings
     let timeSource: any TimeSource
     let counters = RequestCounters()
+    let logins = Locked(LoginSessions())
     let scheduler: CallScheduler
     let readiness: ReadinessProbe
     private let logger: Logger
@@ -56,7 +57,10 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     }
 
     /// The node serves from now on.
-    public func begin(_ node: BrokerNode) { monitor.locked { servedNode = node } }
+    public func begin(_ node: BrokerNode) {
+        node.beginHistory()
+        monitor.locked { servedNode = node }
+    }
 
     /// Nil as long as the node does not serve.
     var node: BrokerNode? { monitor.locked { servedNode }.flatMap { $0.isServing ? $0 : nil } }

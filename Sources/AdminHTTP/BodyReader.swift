@@ -29,10 +29,19 @@ struct BodyReader {
 
     static let reference = "GET /api/v1/openapi.json describes what is expected."
 
-    static func parse(_ body: [UInt8]) throws(RequestRefusal) -> JSONValue {
+    /// Enough for the documents that records carry.
+    private static let maximumDepth = 64
+    /// The longest string in Kafka's protocol.
+    private static let nameByteCount = Int(Int16.max)
+
+    /// - Parameter verbatim: see `JSONValue.parse`.
+    static func parse(_ body: [UInt8], verbatim: [[String]] = []) throws(RequestRefusal) -> JSONValue {
         do throws(JSONError) {
-            return try JSONValue.parse(body)
+            return try JSONValue.parse(body, maximumDepth: maximumDepth, verbatim: verbatim)
         } catch {
+            if error.exceededDepth != nil {
+                throw .badRequest("The body has \(error).", hint: "Send a deeper document as a string.")
+            }
             throw .badRequest("The body is not JSON: \(error).", hint: reference)
         }
     }
@@ -81,6 +90,34 @@ struct BodyReader {
             throw wrong(name, "is not a whole number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
+    }
+
+    /// A string that must not be empty; nil if it is missing or null.
+    func nameIfGiven(_ field: String) throws(RequestRefusal) -> String? {
+        guard let text = try textIfGiven(field) else { return nil }
+        guard (1...Self.nameByteCount).contains(text.utf8.count) else {
+            throw wrong(field, "must have 1 to \(Self.nameByteCount) bytes")
+        }
+        return text
+    }
+
+    func name(_ field: String) throws(RequestRefusal) -> String {
+        guard let text = try nameIfGiven(field) else { throw wrong(field, "is missing") }
+        return text
+    }
+
+    /// The value that a word stands for; nil if it is missing or null.
+    func choiceIfGiven<Value>(_ name: String, _ choices: [(String, Value)]) throws(RequestRefusal) -> Value? {
+        guard let word = try textIfGiven(name) else { return nil }
+        guard let found = choices.first(where: { $0.0 == word }) else {
+            throw wrong(name, "is not one of \(choices.map(\.0).joined(separator: ", "))")
+        }
+        return found.1
+    }
+
+    func choice<Value>(_ name: String, _ choices: [(String, Value)]) throws(RequestRefusal) -> Value {
+        guard let value = try choiceIfGiven(name, choices) else { throw wrong(name, "is missing") }
+        return value
     }
 
     func integer(_ name: String, _ range: ClosedRange<Int64>) throws(RequestRefusal) -> Int64 {

@@ -8,9 +8,11 @@ internal import TextFormats
 struct Call {
     let server: AdminServer
     let connection: HTTPConnection
-    let body: [UInt8]
+    let request: HTTPRequest
     /// Parameters by their names, checked against what the endpoint says of them.
     let values: [String: String]
+
+    var body: [UInt8] { request.body }
 
     /// A parameter that is always there: one of the path, or one that something stands for.
     func text(_ name: String) -> String {
@@ -104,6 +106,17 @@ struct Call {
             throw .unavailable("This node is starting.", hint: "Try again in a moment.")
         }
         return node
+    }
+}
+
+extension JSONText {
+    /// A field with one object for each element.
+    mutating func objects<Element>(
+        _ key: String, _ elements: [Element], _ write: (Element, inout JSONText) -> Void
+    ) {
+        array(key) { json in
+            for element in elements { json.object { write(element, &$0) } }
+        }
     }
 }
 

@@ -45,6 +45,20 @@ enum CallStep<Value> {
         try then { (value: Value) throws(RequestRefusal) -> CallStep<Next> in .done(try transform(value)) }
     }
 
+    /// Runs `begin`, and replaces a refusal that comes now or after a wait.
+    static func mappingRefusals(
+        _ begin: () throws(RequestRefusal) -> CallStep<Value>,
+        with transform: @escaping (RequestRefusal) -> RequestRefusal
+    ) throws(RequestRefusal) -> CallStep<Value> {
+        let step: CallStep<Value>
+        do throws(RequestRefusal) { step = try begin() } catch { throw transform(error) }
+        guard case .waiting(let wait, let proceed) = step else { return step }
+        return .waiting(wait) { (end: CallWait.End) throws(RequestRefusal) -> CallStep<Value> in
+            try mappingRefusals(
+                { () throws(RequestRefusal) -> CallStep<Value> in try proceed(end) }, with: transform)
+        }
+    }
+
     /// Waits on the calling thread, for requests that the node answers at once.
     func waitHere() throws(RequestRefusal) -> Value {
         var step = self

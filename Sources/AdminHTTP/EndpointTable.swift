@@ -2,13 +2,18 @@ internal import TextFormats
 
 /// Everything that can be asked. A family is one file in Endpoints, with its list here.
 enum EndpointTable {
-    static let all: [Endpoint] =
-        HealthEndpoints.all + ClusterEndpoints.all + TopicEndpoints.all + RecordEndpoints.all
-        + ReplicationEndpoints.all + RaftEndpoints.all + GroupEndpoints.all + MetricsEndpoints.all
-        + SessionEndpoints.all + LeaseEndpoints.all + KeyEndpoints.all + DocumentEndpoints.all
-        + OverviewEndpoints.all + UsageEndpoints.all + SearchEndpoints.all + LagEndpoints.all
-        + GroupOffsetEndpoints.all + SettingEndpoints.all + PlacementEndpoints.all + RejectionEndpoints.all
-        + BalanceEndpoints.all
+    static let all = Array(families.joined())
+
+    private static let families: [[Endpoint]] = [
+        HealthEndpoints.all, ClusterEndpoints.all, TopicEndpoints.all, RecordEndpoints.all,
+        ReplicationEndpoints.all, RaftEndpoints.all, GroupEndpoints.all, MetricsEndpoints.all,
+        SessionEndpoints.all, LeaseEndpoints.all, KeyEndpoints.all, DocumentEndpoints.all,
+        OverviewEndpoints.all, UsageEndpoints.all, SearchEndpoints.all, LagEndpoints.all,
+        GroupOffsetEndpoints.all, SettingEndpoints.all, PlacementEndpoints.all, RejectionEndpoints.all,
+        BalanceEndpoints.all, HistoryEndpoints.all, UserEndpoints.all, AccessControlEndpoints.all,
+        QuotaEndpoints.all, TransactionEndpoints.all, TopicGroupEndpoints.all, KeyedWriteEndpoints.all,
+        LoginEndpoints.all,
+    ]
 
     /// The endpoint of a request, and the values of the parameters in its path.
     static func find(
@@ -75,7 +80,10 @@ extension AdminServer {
         _ request: HTTPRequest
     ) throws(RequestRefusal) -> (Endpoint, [String: String]) {
         var (endpoint, values) = try EndpointTable.find(request.method, request.path)
-        if request.isForeign && endpoint.method != "GET" { throw .foreign }
+        if endpoint.method != "GET" {
+            try request.origin.checkChange(
+                host: request.host, isFromConsole: request.isFromConsole, settings.hosts)
+        }
         // No page of another server has a user's password.
         if !endpoint.isOpen, request.authorization == nil, !settings.hosts.accept(request.host) {
             throw .foreignHost(request.host ?? "")
@@ -120,7 +128,11 @@ extension AdminServer {
             try begin(request, on: connection)
         } done: { result in
             switch result {
-            case .success(let answer): done(answer)
+            case .success(var answer):
+                for index in answer.headers.indices where answer.headers[index].name == "Location" {
+                    answer.headers[index].value = request.origin.pathPrefix + answer.headers[index].value
+                }
+                done(answer)
             case .failure(let refusal):
                 var answer = refusal.answer
                 if refusal.status == 401 && request.isFromConsole {
@@ -138,8 +150,12 @@ extension AdminServer {
         if settings.hasConsole, let page = ConsolePages.answer(request) { return .done(page) }
         let (endpoint, values) = try prepared(request)
         try authenticate(request, endpoint, on: connection)
-        let call = Call(server: self, connection: connection, body: request.body, values: values)
-        try call.waitForConsistency()
-        return try endpoint.begin(call)
+        let call = Call(server: self, connection: connection, request: request, values: values)
+        return try CallStep<HTTPAnswer>.mappingRefusals { () throws(RequestRefusal) -> CallStep<HTTPAnswer> in
+            try call.waitForConsistency()
+            return try endpoint.begin(call)
+        } with: { refusal in
+            call.explained(refusal)
+        }
     }
 }

@@ -15,9 +15,11 @@ struct FetchedBatches {
     /// - Parameters:
     ///   - frame: what the answer was read from.
     ///   - begin: the offset that was asked for: records before it in its batch are passed over.
+    ///   - end: records from this offset on are not read.
     ///   - filter: selects records; the others are counted in `readCount` only.
     init(
-        _ frame: BufferSlice, _ answer: FetchResponse.PartitionData, from begin: Offset, limit: Int,
+        _ frame: BufferSlice, _ answer: FetchResponse.PartitionData, from begin: Offset,
+        before end: Offset = Offset(Int64.max), limit: Int,
         subject: String, filter isWanted: (Record) -> Bool = { _ in true }
     ) throws(RequestRefusal) {
         nextOffset = begin
@@ -39,6 +41,10 @@ struct FetchedBatches {
                     while let view = try cursor.next() {
                         if view.offset < begin { continue }
                         if records.count == limit { return }
+                        if view.offset >= end {
+                            nextOffset = end
+                            return
+                        }
                         let record = Record(view)
                         readCount += 1
                         if isWanted(record) { records.append(record) }

@@ -8,7 +8,7 @@ final class HTTPExchange: @unchecked Sendable {
     let connection: HTTPConnection
     let method: String
     let path: String
-    private let isForeign: Bool
+    private let origin: RequestOrigin
     private let host: String?
     private let authorization: String?
     private let isFromConsole: Bool
@@ -37,7 +37,10 @@ final class HTTPExchange: @unchecked Sendable {
         let word = String(cString: call.method)
         method = word
         path = String(cString: call.url)
-        isForeign = Self.isForeign(call)
+        origin = RequestOrigin(
+            origin: Self.header("Origin", call), site: Self.header("Sec-Fetch-Site", call),
+            forwardedHost: Self.header("X-Forwarded-Host", call),
+            forwardedPrefix: Self.header("X-Forwarded-Prefix", call))
         host = Self.header("Host", call)
         authorization = Self.header("Authorization", call)
         isFromConsole = Self.header("X-Requested-With", call) == "dmq-console"
@@ -97,14 +100,6 @@ final class HTTPExchange: @unchecked Sendable {
         return (Int(text) ?? .max) > limit
     }
 
-    /// Whether the request is cross-origin. Browsers send `Origin` with requests that may change state;
-    /// without this check any web page could write to a node on its visitor's machine.
-    private static func isForeign(_ call: dmq_http_call) -> Bool {
-        guard let origin = header("Origin", call) else { return false }
-        guard let host = header("Host", call) else { return true }
-        return origin != "http://\(host)" && origin != "https://\(host)"
-    }
-
     private static func header(_ name: String, _ call: dmq_http_call) -> String? {
         MHD_lookup_connection_value(call.connection, .HEADER_KIND, name).map { String(cString: $0) }
     }
@@ -117,7 +112,7 @@ final class HTTPExchange: @unchecked Sendable {
     var request: HTTPRequest {
         HTTPRequest(
             method: method == "HEAD" ? "GET" : method, path: path, query: query, body: body,
-            isForeign: isForeign, host: host, authorization: authorization,
+            origin: origin, host: host, authorization: authorization,
             isFromConsole: isFromConsole, acceptedTypes: acceptedTypes,
             acceptedEncodings: acceptedEncodings, knownTag: knownTag)
     }

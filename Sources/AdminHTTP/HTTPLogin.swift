@@ -1,3 +1,4 @@
+internal import Base
 internal import Broker
 internal import KafkaProtocol
 internal import Security
@@ -31,10 +32,18 @@ extension AdminServer {
         _ request: HTTPRequest, _ endpoint: Endpoint, on connection: HTTPConnection
     ) throws(RequestRefusal) {
         if endpoint.isOpen { return }
-        if connection.authorization != request.authorization {
+        var authorization = request.authorization
+        if let token = authorization.flatMap(LoginSessions.token) {
+            let now = timeSource.monotonicNanoseconds()
+            authorization = logins.withLock {
+                $0.authorization(for: token, listener: connection.listener, now: now)
+            }
+            if authorization == nil { throw .unauthorized("The session has ended, or is of another node.") }
+        }
+        if connection.authorization != authorization {
             // Requests of different users may come over one connection, as from a proxy.
             connection.node = nil
-            connection.authorization = request.authorization
+            connection.authorization = authorization
         }
         if request.authorization != nil {
             _ = try nodeConnection(of: connection)

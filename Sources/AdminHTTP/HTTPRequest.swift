@@ -7,8 +7,7 @@ struct HTTPRequest: Sendable {
     /// As they came. Each name once; of several of one name the last.
     let query: [String: String]
     let body: [UInt8]
-    /// A page of another address has a browser send it.
-    let isForeign: Bool
+    let origin: RequestOrigin
     /// The headers `Host` and `Authorization`.
     let host: String?
     let authorization: String?

@@ -10,6 +10,8 @@ final class NodeConnection {
     private var writer = MessageWriter(capacity: 1024)
     /// No more can be asked here.
     private(set) var hasFailed = false
+    /// The API of the last request.
+    private(set) var lastKey: APIKey?
     /// When the user has to authenticate again, in nanoseconds of the monotonic clock.
     var sessionEnd = UInt64.max
 
@@ -83,12 +85,14 @@ final class NodeConnection {
     }
 
     private func send<Request: RequestMessage>(_ request: Request, version: Int16) throws(RequestRefusal) {
+        lastKey = Request.apiKey
         writer.removeAll()
         do throws(ProtocolError) {
             try writer.writeRequest(
                 request, version: version, correlationID: nextCorrelationID, clientID: Self.clientID)
         } catch {
-            throw fail(Request.apiKey, .invalidArgument)
+            throw .badRequest(
+                "The request does not fit Kafka's protocol: \(error).", hint: "Use shorter names and values.")
         }
         nextCorrelationID += 1
         do throws(IOError) {

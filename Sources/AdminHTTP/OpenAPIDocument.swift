@@ -6,7 +6,10 @@ enum OpenAPIDocument {
     /// Refusals that every endpoint may answer with.
     private static let refusalsOfAll = [400, 405, 500, 503]
 
-    static let bytes: [UInt8] = {
+    static let bytes = make(server: "/")
+
+    /// - Parameter server: the path that all others are below.
+    static func make(server: String) -> [UInt8] {
         var json = JSONText()
         json.object { json in
             json.field("openapi", "3.1.0")
@@ -18,7 +21,7 @@ enum OpenAPIDocument {
                     "Topics, records, groups and the state of a dmq cluster, for people and scripts. "
                         + "Every listener serves it beside Kafka's protocol.")
             }
-            json.array("servers") { json in json.object { $0.field("url", "/") } }
+            json.array("servers") { json in json.object { $0.field("url", server) } }
             json.object("paths") { writePaths(&$0) }
             json.object("components") { json in
                 json.object("schemas") { json in
@@ -27,7 +30,7 @@ enum OpenAPIDocument {
             }
         }
         return json.bytes
-    }()
+    }
 
     private static func writePaths(_ json: inout JSONText) {
         var paths: [String] = []

@@ -19,7 +19,7 @@ enum RecordJSON {
         (
             "NewRecord",
             .object(
-                bytes("key") + bytes("value") + [
+                newBytes("key") + newBytes("value") + [
                     SchemaField(
                         "headers", .oneOf([.map(.orNull(.text)), .list(.named("Header"))]), isOptional: true),
                     SchemaField(
@@ -29,9 +29,11 @@ enum RecordJSON {
         ("NewRecords", .object([SchemaField("records", .list(.named("NewRecord")))])),
     ]
 
-    private static func bytes(_ name: String) -> [SchemaField] {
+    private static func newBytes(_ name: String) -> [SchemaField] { bytes(name, .oneOf([.text, .document])) }
+
+    private static func bytes(_ name: String, _ schema: Schema = .text) -> [SchemaField] {
         [
-            SchemaField(name, .orNull(.text), isOptional: true, "as text; null or nothing: none"),
+            SchemaField(name, .orNull(schema), isOptional: true, "as text; null or nothing: none"),
             SchemaField("\(name)Base64", .text, isOptional: true, "in place of the text, bytes in base64"),
         ]
     }
@@ -73,16 +75,30 @@ enum RecordJSON {
             SchemaField("isCut", .boolean, "whether the key, the value or a header is longer than here"),
         ]
 
-    /// Writes a record whose fields are cut to a length.
-    static func writePreview(_ record: Record, byteCount: Int, _ json: inout JSONText) {
-        var short = record
-        short.key = cut(record.key, byteCount)
-        short.value = cut(record.value, byteCount)
-        short.headers = record.headers.map { RecordHeader($0.name, cut($0.value, byteCount)) }
-        write(short, asBase64: false, &json)
-        json.field("keySize", record.key?.count)
-        json.field("valueSize", record.value?.count)
-        json.field("isCut", short != record)
+    /// A record whose fields are cut to a length.
+    struct Preview {
+        let record: Record
+        private let keySize: Int?
+        private let valueSize: Int?
+        private let isCut: Bool
+
+        init(_ whole: Record, byteCount: Int) {
+            var short = whole
+            short.key = cut(whole.key, byteCount)
+            short.value = cut(whole.value, byteCount)
+            short.headers = whole.headers.map { RecordHeader($0.name, cut($0.value, byteCount)) }
+            record = short
+            keySize = whole.key?.count
+            valueSize = whole.value?.count
+            isCut = short != whole
+        }
+
+        func write(_ json: inout JSONText) {
+            RecordJSON.write(record, asBase64: false, &json)
+            json.field("keySize", keySize)
+            json.field("valueSize", valueSize)
+            json.field("isCut", isCut)
+        }
     }
 
     /// Cuts bytes to a length; text between two characters.
@@ -98,10 +114,13 @@ enum RecordJSON {
 
     // MARK: Reading
 
+    /// Where an object or array stands for its own text.
+    private static let documentPaths = [["key"], ["value"], ["records", "key"], ["records", "value"]]
+
     /// The records of a body: one, or an object with a list of them.
     /// - Parameter now: the time of records that have none.
     static func records(_ body: [UInt8], now: Int64) throws(RequestRefusal) -> [Record] {
-        let value = try BodyReader.parse(body)
+        let value = try BodyReader.parse(body, verbatim: documentPaths)
         guard case .object(let fields) = value, fields["records"] != nil else {
             return [try record(value, at: "the body", now: now)]
         }

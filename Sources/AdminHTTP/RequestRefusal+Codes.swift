@@ -1,4 +1,5 @@
 internal import KafkaProtocol
+internal import Security
 
 /// What Kafka's error codes are in HTTP.
 extension RequestRefusal {
@@ -9,6 +10,15 @@ extension RequestRefusal {
         let words = message ?? code.message
         self.init(
             Self.status(code), code.name.lowercased(), "\(subject): \(words)", hint: Self.hint(code))
+        guard words == code.message || words.isEmpty else { return }
+        switch code {
+        case .topicAuthorizationFailed:
+            denied = (.topic, subject.hasPrefix("group ") ? "a topic of \(subject)" : subject)
+        case .groupAuthorizationFailed: denied = (.group, subject)
+        case .transactionalIDAuthorizationFailed: denied = (.transactionalID, subject)
+        case .clusterAuthorizationFailed: denied = (.cluster, "the cluster")
+        default: break
+        }
     }
 
     private static let statuses: [(status: Int, codes: [ErrorCode])] = [
@@ -19,17 +29,30 @@ extension RequestRefusal {
                 .invalidRequest, .invalidRecord, .invalidTimestamp, .policyViolation, .offsetOutOfRange,
                 .invalidGroupID, .corruptMessage, .invalidReplicaAssignment, .invalidSessionTimeout,
                 .unsupportedCompressionType, .inconsistentClusterID, .unsupportedVersion,
+                .unacceptableCredential,
             ]
         ),
         (
             403,
             [
                 .topicDeletionDisabled, .topicAuthorizationFailed, .groupAuthorizationFailed,
-                .clusterAuthorizationFailed,
+                .clusterAuthorizationFailed, .transactionalIDAuthorizationFailed,
             ]
         ),
-        (404, [.unknownTopicOrPartition, .unknownTopicID, .groupIDNotFound, .brokerIDNotRegistered]),
-        (409, [.topicAlreadyExists, .duplicateBrokerRegistration, .staleBrokerEpoch]),
+        (
+            404,
+            [
+                .unknownTopicOrPartition, .unknownTopicID, .groupIDNotFound, .brokerIDNotRegistered,
+                .transactionalIDNotFound, .resourceNotFound,
+            ]
+        ),
+        (
+            409,
+            [
+                .topicAlreadyExists, .duplicateBrokerRegistration, .staleBrokerEpoch, .securityDisabled,
+                .reassignmentInProgress,
+            ]
+        ),
         (413, [.messageTooLarge, .recordListTooLarge]),
         (429, [.throttlingQuotaExceeded]),
         (
@@ -57,7 +80,8 @@ extension RequestRefusal {
             "Without an offset the first record that there is comes first; with a timestamp the first since."
         case .messageTooLarge, .recordListTooLarge:
             "Send less at a time, or raise the topic's max.message.bytes."
-        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed:
+        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed,
+            .transactionalIDAuthorizationFailed:
             "Ask an administrator for the permission; dmq acl check explains the decision."
         case .topicDeletionDisabled: "delete.topic.enable=true lets topics be deleted."
         case .requestTimedOut: "It may take effect yet: look whether it did, then try again."

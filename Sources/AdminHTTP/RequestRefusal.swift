@@ -1,4 +1,5 @@
 internal import Base
+internal import Security
 internal import TextFormats
 
 /// Why a request gets no other answer: a status, and words that say what was wrong and what to do.
@@ -6,9 +7,11 @@ struct RequestRefusal: Error, Sendable {
     let status: Int
     /// A name for programs: `not_found`.
     let code: String
-    let message: String
+    var message: String
     private(set) var hint: String
     var headers: [(name: String, value: String)] = []
+    /// The resource of a denial whose message does not name the user and the permission yet.
+    var denied: (type: ResourceType, resource: String)?
     /// The records of the request may be in the log in spite of the error.
     private(set) var mayBeWritten = false
 

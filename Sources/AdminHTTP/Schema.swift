@@ -7,7 +7,10 @@ indirect enum Schema: Sendable {
     case choice([String])
     /// At least `minimum`, if there is one.
     case integer(minimum: Int64?)
+    case number
     case boolean
+    /// Any object or array.
+    case document
     case list(Schema)
     /// An object whose keys are not known beforehand.
     case map(Schema)
@@ -34,6 +37,8 @@ indirect enum Schema: Sendable {
         case .integer(let minimum):
             json.field("type", "integer")
             if let minimum { json.field("minimum", minimum) }
+        case .number: json.field("type", "number")
+        case .document: json.array("type") { json in for name in ["object", "array"] { json.value(name) } }
         case .boolean: json.field("type", "boolean")
         case .list(let item):
             json.field("type", "array")

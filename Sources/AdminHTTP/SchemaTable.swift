@@ -10,14 +10,20 @@ enum SchemaTable {
                     SchemaField("hint", .text, "what to do"),
                     SchemaField(
                         "mayBeWritten", .boolean, isOptional: true,
-                        "only for writeRecords: the records may be in the log, so a repetition can store "
+                        "only for writes: the records may be in the log, so a repetition can store "
                             + "them twice; without it none of them is written"),
                 ])
             )
-        ] + ClusterEndpoints.schemas + TopicEndpoints.schemas + RecordEndpoints.schemas + RecordJSON.schemas
-        + ReplicationEndpoints.schemas + RaftEndpoints.schemas + GroupEndpoints.schemas
-        + CoordinationJSON.schemas + SessionEndpoints.schemas + LeaseEndpoints.schemas + KeyEndpoints.schemas
-        + OverviewEndpoints.schemas + UsageEndpoints.schemas + SearchEndpoints.schemas + LagEndpoints.schemas
-        + GroupOffsetEndpoints.schemas + SettingEndpoints.schemas + PlacementEndpoints.schemas
-        + RejectionEndpoints.schemas + BalanceEndpoints.schemas
+        ] + Array(families.joined())
+
+    private static let families: [[(String, Schema)]] = [
+        ClusterEndpoints.schemas, TopicEndpoints.schemas, RecordEndpoints.schemas, RecordJSON.schemas,
+        ReplicationEndpoints.schemas, RaftEndpoints.schemas, GroupEndpoints.schemas, CoordinationJSON.schemas,
+        SessionEndpoints.schemas, LeaseEndpoints.schemas, KeyEndpoints.schemas, OverviewEndpoints.schemas,
+        UsageEndpoints.schemas, SearchEndpoints.schemas, LagEndpoints.schemas, GroupOffsetEndpoints.schemas,
+        SettingEndpoints.schemas, PlacementEndpoints.schemas, RejectionEndpoints.schemas,
+        BalanceEndpoints.schemas, HistoryEndpoints.schemas, UserEndpoints.schemas,
+        AccessControlEndpoints.schemas, QuotaEndpoints.schemas, TransactionEndpoints.schemas,
+        TopicGroupEndpoints.schemas, KeyedWriteEndpoints.schemas, LoginEndpoints.schemas,
+    ]
 }

@@ -18,8 +18,12 @@ public enum JSONValue: Equatable, Sendable {
     public static let maximumDepth = 8
 
     /// Reads one value and white space around it.
-    public static func parse(_ bytes: [UInt8]) throws(JSONError) -> JSONValue {
-        var parser = Parser(bytes: TextEncoding.utf8(bytes))
+    /// - Parameter verbatim: paths of keys. An object or array at one of them is checked, and returned as the
+    ///   text that it was written as, with the order of its keys and all digits of its numbers.
+    public static func parse(
+        _ bytes: [UInt8], maximumDepth: Int = JSONValue.maximumDepth, verbatim: [[String]] = []
+    ) throws(JSONError) -> JSONValue {
+        var parser = Parser(bytes: TextEncoding.utf8(bytes), maximumDepth: maximumDepth, verbatim: verbatim)
         guard let value = parser.value(depth: 0) else { throw parser.error }
         parser.skipSpace()
         guard parser.isAtEnd else { throw parser.error }
@@ -46,8 +50,17 @@ public enum JSONValue: Equatable, Sendable {
         var position = 0
         /// A key that an object has twice.
         private var repeatedKey: String?
+        private let maximumDepth: Int
+        private var isTooDeep = false
+        private let verbatim: [[String]]
+        /// The keys that lead to the current value.
+        private var path: [String] = []
 
-        init(bytes: [UInt8]) { self.bytes = bytes }
+        init(bytes: [UInt8], maximumDepth: Int, verbatim: [[String]]) {
+            self.bytes = bytes
+            self.maximumDepth = maximumDepth
+            self.verbatim = verbatim
+        }
 
         var error: JSONError {
             let before = bytes[..<position]
@@ -55,7 +68,8 @@ public enum JSONValue: Equatable, Sendable {
             let found = repeatedKey.map { "the key \(quotedText($0)) a second time" }
             return JSONError(
                 line: before.count { $0 == UInt8(ascii: "\n") } + 1, column: position - lineStart + 1,
-                found: found ?? next.map { quotedText([$0]) } ?? "end")
+                found: found ?? next.map { quotedText([$0]) } ?? "end",
+                exceededDepth: isTooDeep ? maximumDepth : nil)
         }
 
         var isAtEnd: Bool { position == bytes.count }
@@ -85,7 +99,8 @@ public enum JSONValue: Equatable, Sendable {
         }
 
         mutating func value(depth: Int) -> JSONValue? {
-            guard depth < JSONValue.maximumDepth else { return nil }
+            isTooDeep = depth >= maximumDepth
+            if isTooDeep { return nil }
             skipSpace()
             switch next {
             case UInt8(ascii: "{"): return object(depth: depth)
@@ -138,7 +153,7 @@ public enum JSONValue: Equatable, Sendable {
             repeat {
                 skipSpace()
                 guard next == UInt8(ascii: "\""), let key = string(), consumeByte(UInt8(ascii: ":")),
-                    let value = value(depth: depth + 1)
+                    let value = field(key, depth: depth + 1)
                 else { return nil }
                 if fields.updateValue(value, forKey: key) != nil {
                     repeatedKey = key
@@ -146,6 +161,17 @@ public enum JSONValue: Equatable, Sendable {
                 }
             } while consumeByte(UInt8(ascii: ","))
             return consumeByte(UInt8(ascii: "}")) ? .object(fields) : nil
+        }
+
+        private mutating func field(_ key: String, depth: Int) -> JSONValue? {
+            path.append(key)
+            defer { path.removeLast() }
+            skipSpace()
+            let start = position
+            let isNested = next == UInt8(ascii: "{") || next == UInt8(ascii: "[")
+            guard let value = value(depth: depth) else { return nil }
+            guard isNested, verbatim.contains(path) else { return value }
+            return .text(String(decoding: bytes[start..<position], as: UTF8.self))
         }
 
         private mutating func array(depth: Int) -> JSONValue? {
@@ -219,6 +245,11 @@ public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
     public let line: Int
     public let column: Int
     let found: String
+    /// The limit, if the text was refused because of its nesting.
+    public let exceededDepth: Int?
 
-    public var description: String { "unexpected \(found) in line \(line), column \(column)" }
+    public var description: String {
+        let problem = exceededDepth.map { "a value nested deeper than the limit of \($0) levels" }
+        return "\(problem ?? "unexpected \(found)") in line \(line), column \(column)"
+    }
 }

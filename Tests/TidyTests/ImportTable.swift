@@ -98,7 +98,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
             "Transport", "Security",
-            "ClusterRules", "Broker", "CMicrohttpd", "CConsole",
+            "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole",
         ], system: ["Synchronization"]),
     ModuleRule(
         "dmq", level: 7,
@@ -240,7 +240,7 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "AdminHTTPTests", level: testLevel,
-        ["Base", "TextFormats", "RecordFormat", "ClusterRules", "AdminHTTP"],
+        ["Base", "TextFormats", "RecordFormat", "ClusterRules", "Broker", "AdminHTTP"],
         system: testing),
     ModuleRule("TidyTests", level: testLevel, [], system: testing),
 ]

@@ -167,6 +167,7 @@ enum ClusterEndpoints {
     private static func cluster(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let (cluster, quorum) = (try describe(call), try RaftEndpoints.quorum(call))
         let topics = try TopicEndpoints.describeAll(call)
+        let counts = try TopicEndpoints.underReplicatedCounts(call)
         let known = try call.node().controllerStatus()?.brokers ?? [:]
         let url = try controllerURL(cluster, quorum, call)
         return HTTPAnswer.json { json in
@@ -176,7 +177,7 @@ enum ClusterEndpoints {
                 for broker in cluster.brokers { json.object { write(broker, known, call, &$0) } }
             }
             json.array("topics") { json in
-                for topic in topics { json.object { TopicEndpoints.writeSummary(topic, &$0) } }
+                for topic in topics { json.object { TopicEndpoints.writeSummary(topic, counts, &$0) } }
             }
             json.field("controllerLeaderId", quorum.leaderID)
             json.field("totalPartitions", topics.reduce(0) { $0 + $1.partitions.count })

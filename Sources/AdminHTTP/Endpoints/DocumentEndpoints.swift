@@ -4,8 +4,10 @@ enum DocumentEndpoints {
         Endpoint(
             "GET", "/api/v1/openapi.json", "getDocument", "This document.",
             answer: .text(type: "application/json")
-        ) { _ throws(RequestRefusal) in
-            HTTPAnswer(status: 200, body: OpenAPIDocument.bytes)
+        ) { call throws(RequestRefusal) in
+            let prefix = call.request.origin.pathPrefix
+            let body = prefix.isEmpty ? OpenAPIDocument.bytes : OpenAPIDocument.make(server: prefix)
+            return HTTPAnswer(status: 200, body: body)
         }
     ]
 }

@@ -67,8 +67,25 @@ enum RecordEndpoints {
     // MARK: Writing
 
     private static func write(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
-        let (topic, partition) = (call.text("topic"), Int32(call.integer("partition")))
+        let place = TopicPartition(topic: call.text("topic"), partition: Int32(call.integer("partition")))
         let records = try RecordJSON.records(call.body, now: call.timestamp)
+        let count = Int64(records.count)
+        return try append(records, to: place, call).map { first throws(RequestRefusal) in
+            HTTPAnswer.json(201) { json in
+                json.field("topic", place.topic)
+                json.field("partition", place.partition)
+                json.field("offset", first.rawValue)
+                json.field("lastOffset", first.rawValue + count - 1)
+                json.field("count", count)
+            }
+        }
+    }
+
+    /// Appends records as one batch.
+    /// - Returns: the offset of the first, when all in-sync replicas have them.
+    static func append(_ records: [Record], to place: TopicPartition, _ call: Call) throws(RequestRefusal)
+        -> CallStep<Offset>
+    {
         var builder = RecordBatchBuilder()
         for (number, record) in records.enumerated() {
             var placed = record
@@ -85,25 +102,17 @@ enum RecordEndpoints {
             acks: -1, timeoutMilliseconds: call.timeoutMilliseconds,
             topicData: [
                 ProduceRequest.TopicProduceData(
-                    name: topic,
+                    name: place.topic,
                     partitionData: [
-                        ProduceRequest.PartitionProduceData(index: partition, records: .inline(batch))
+                        ProduceRequest.PartitionProduceData(index: place.partition, records: .inline(batch))
                     ])
             ])
-        let place = TopicPartition(topic: topic, partition: partition)
         // The batch has no producer ID, so a leader could not recognize a repetition.
         let question = LeaderQuestion(partition: place, request: request, version: 9, call: call) {
             $0.responses.first?.partitionResponses.first?.isRefusedBeforeAppend ?? false
         }
         return try question.ask().map { answer throws(RequestRefusal) in
-            let first = try firstOffset(answer.0, subject: subject(place)).rawValue
-            return HTTPAnswer.json(201) { json in
-                json.field("topic", topic)
-                json.field("partition", partition)
-                json.field("offset", first)
-                json.field("lastOffset", first + Int64(records.count) - 1)
-                json.field("count", records.count)
-            }
+            try firstOffset(answer.0, subject: subject(place))
         }
     }
 

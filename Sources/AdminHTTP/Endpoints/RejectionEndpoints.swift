@@ -6,7 +6,7 @@ enum RejectionEndpoints {
     static let all = [
         Endpoint(
             "GET", "/api/v1/rejections", "listRejections",
-            "The last requests, logins and connections that this node has refused, newest first.",
+            "The last requests, logins and connections of clients that this node has refused, newest first.",
             answer: .json(.object([SchemaField("rejections", .list(.named("Rejection")))]))
         ) { call throws(RequestRefusal) in
             try call.checkMayDescribeCluster()

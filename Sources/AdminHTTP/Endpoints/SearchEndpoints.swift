@@ -2,6 +2,7 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 internal import SystemIO
+internal import TextFormats
 
 /// Search in the records of all partitions of a topic.
 enum SearchEndpoints {
@@ -30,6 +31,9 @@ enum SearchEndpoints {
                 .query("key", .text, "of the key: \(text)"),
                 .query("value", .text, "of the value: \(text)"),
                 .query("header", .text, "name of a header, or NAME=TEXT for text that its value contains"),
+                .query(
+                    "order", .choice(["oldest", "newest"]),
+                    "merges the partitions by timestamp; after newest continue with before, not from"),
                 .query("limit", .integer(1...1000), standard: "100", "how many records at most"),
                 .query(
                     "previewBytes", .integer(0...(1 << 20), .bytes), standard: "4096",
@@ -143,61 +147,130 @@ enum SearchEndpoints {
     private static let totalByteCount = 16 << 20
     private static let totalNanoseconds: UInt64 = 1_000_000_000
     private static let fetchByteCount: Int32 = 1 << 20
+    private static let leastFetchByteCount = 16 << 10
+
+    /// A search within one request.
+    private struct Search {
+        let call: Call
+        let filter: RecordFilter
+        let limit: Int
+        let previewByteCount: Int
+        var places: [Place]
+        var began: UInt64
+        var found: [(partition: Int32, preview: RecordJSON.Preview)] = []
+        var readCount = 0
+        var byteCount = 0
+
+        var hasTime: Bool {
+            byteCount < totalByteCount
+                && call.server.timeSource.monotonicNanoseconds() - began < totalNanoseconds
+        }
+
+        mutating func readInTurns() throws(RequestRefusal) {
+            while found.count < limit, places.contains(where: { !$0.isDone }) {
+                // Partitions take turns, so that the first one does not fill the answer.
+                let share = max((limit - found.count) / places.count { !$0.isDone }, 1)
+                for index in places.indices where !places[index].isDone && found.count < limit {
+                    let place = places[index]
+                    let (answer, frame) = try RecordEndpoints.fetch(
+                        place.partition, from: place.next, byteCount: fetchByteCount, call
+                    ).waitHere()
+                    let read = try FetchedBatches(
+                        frame, answer, from: place.next, before: place.bound, limit: share,
+                        subject: RecordEndpoints.subject(place.partition), filter: filter.matches)
+                    for record in read.records {
+                        found.append((place.partition.partition, .init(record, byteCount: previewByteCount)))
+                    }
+                    readCount += read.readCount
+                    byteCount += frame.bytes.byteCount
+                    places[index].next = min(read.nextOffset, place.bound)
+                    places[index].isDone = read.nextOffset >= place.bound || read.nextOffset == place.next
+                    if !hasTime { return }
+                }
+            }
+        }
+
+        /// Takes the records of all partitions in the order of time, also those that do not match. So the
+        /// order holds across requests, unless timestamps decrease within a partition.
+        mutating func readMerged(isBackward: Bool) throws(RequestRefusal) {
+            let precedes: (Int64, Int64) -> Bool = { isBackward ? $0 > $1 : $0 < $1 }
+            let length = limit / max(places.count, 1) + 1
+            var readers = places.map {
+                WindowReader(
+                    $0.partition, from: $0.next, before: $0.bound, isBackward: isBackward,
+                    windowLength: length)
+            }
+            // No record can be taken before each partition has a window, so the first ones are not counted.
+            for index in readers.indices where readers[index].needsWindow { try readWindow(&readers[index]) }
+            (byteCount, began) = (0, call.server.timeSource.monotonicNanoseconds())
+            while found.count < limit {
+                if let index = readers.firstIndex(where: \.needsWindow) {
+                    guard hasTime else { break }
+                    try readWindow(&readers[index])
+                    continue
+                }
+                guard let index = Self.first(of: readers, by: precedes) else { break }
+                readCount += 1
+                if let match = readers[index].takeRecord() {
+                    found.append((readers[index].partition.partition, match))
+                }
+            }
+            found.sort {
+                precedes($0.preview.record.timestamp.rawValue, $1.preview.record.timestamp.rawValue)
+            }
+            for (index, reader) in readers.enumerated() {
+                places[index].next = reader.position
+                places[index].isDone = reader.isDone
+            }
+        }
+
+        private static func first(of readers: [WindowReader], by precedes: (Int64, Int64) -> Bool) -> Int? {
+            var best: (index: Int, timestamp: Int64)?
+            for index in readers.indices {
+                guard let timestamp = readers[index].nextTimestamp else { continue }
+                if let best, !precedes(timestamp, best.timestamp) { continue }
+                best = (index, timestamp)
+            }
+            return best?.index
+        }
+
+        private mutating func readWindow(_ reader: inout WindowReader) throws(RequestRefusal) {
+            // Several windows of each partition fit into one request.
+            let share = Int32(max(totalByteCount / 8 / places.count, leastFetchByteCount))
+            let fetched = try reader.readWindow(fetchByteCount: min(share, fetchByteCount), call) {
+                [filter, previewByteCount] record in
+                filter.matches(record) ? RecordJSON.Preview(record, byteCount: previewByteCount) : nil
+            }
+            byteCount += fetched
+        }
+    }
 
     private static func search(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let filter = RecordFilter(
             key: call.textIfGiven("key"), value: call.textIfGiven("value"),
             header: call.textIfGiven("header"), lastTimestamp: call.integerIfGiven("until"))
         let (known, missing) = try Self.places(call)
-        var places = known
-        let limit = Int(call.integer("limit"))
-        var found: [(partition: Int32, record: Record)] = []
-        var (readCount, byteCount) = (0, 0)
-        let begin = call.server.timeSource.monotonicNanoseconds()
-        func hasTime() -> Bool {
-            byteCount < totalByteCount
-                && call.server.timeSource.monotonicNanoseconds() - begin < totalNanoseconds
+        var search = Search(
+            call: call, filter: filter, limit: Int(call.integer("limit")),
+            previewByteCount: Int(call.integer("previewBytes")), places: known,
+            began: call.server.timeSource.monotonicNanoseconds())
+        if let order = call.textIfGiven("order") {
+            try search.readMerged(isBackward: order == "newest")
+        } else {
+            try search.readInTurns()
         }
-        rounds: while found.count < limit, places.contains(where: { !$0.isDone }) {
-            // Partitions take turns, so that the first one does not fill the answer.
-            let share = max((limit - found.count) / places.count { !$0.isDone }, 1)
-            for index in places.indices where !places[index].isDone && found.count < limit {
-                let place = places[index]
-                let (answer, frame) = try RecordEndpoints.fetch(
-                    place.partition, from: place.next, byteCount: fetchByteCount, call
-                ).waitHere()
-                let read = try FetchedBatches(
-                    frame, answer, from: place.next, limit: share,
-                    subject: RecordEndpoints.subject(place.partition), filter: filter.matches)
-                found += read.records.filter { $0.offset < place.bound }
-                    .map { (place.partition.partition, $0) }
-                // The fetch may have records behind the end of the search.
-                readCount += min(read.readCount, Int(place.bound - place.next))
-                byteCount += frame.bytes.byteCount
-                places[index].next = min(read.nextOffset, place.bound)
-                places[index].isDone = read.nextOffset >= place.bound || read.nextOffset == place.next
-                if !hasTime() { break rounds }
-            }
-        }
-        return answer(found, places, missing: missing, readCount, call)
+        return answer(search, missing: missing)
     }
 
-    private static func answer(
-        _ found: [(partition: Int32, record: Record)], _ places: [Place], missing: [Int32], _ readCount: Int,
-        _ call: Call
-    ) -> HTTPAnswer {
-        let previewByteCount = Int(call.integer("previewBytes"))
+    private static func answer(_ search: Search, missing: [Int32]) -> HTTPAnswer {
+        let places = search.places
         return HTTPAnswer.json { json in
-            json.field("topic", call.text("topic"))
-            json.array("records") { json in
-                for (partition, record) in found {
-                    json.object { json in
-                        json.field("partition", partition)
-                        RecordJSON.writePreview(record, byteCount: previewByteCount, &json)
-                    }
-                }
+            json.field("topic", search.call.text("topic"))
+            json.objects("records", search.found) { found, json in
+                json.field("partition", found.partition)
+                found.preview.write(&json)
             }
-            json.field("readCount", readCount)
+            json.field("readCount", search.readCount)
             json.field("isAtEnd", places.allSatisfy(\.isDone))
             json.array("missingPartitions") { json in for number in missing { json.value(number) } }
             json.array("partitions") { json in

@@ -1,4 +1,5 @@
 internal import Base
+internal import Broker
 internal import KafkaProtocol
 internal import TextFormats
 
@@ -12,10 +13,10 @@ enum TopicEndpoints {
             parameters: [Call.consistency],
             answer: .json(.object([SchemaField("topics", .list(.named("TopicSummary")))]))
         ) { call throws(RequestRefusal) in
-            let topics = try describeAll(call)
+            let (topics, counts) = (try describeAll(call), try underReplicatedCounts(call))
             return HTTPAnswer.json { json in
                 json.array("topics") { json in
-                    for topic in topics { json.object { writeSummary(topic, &$0) } }
+                    for topic in topics { json.object { writeSummary(topic, counts, &$0) } }
                 }
             }
         },
@@ -35,6 +36,17 @@ enum TopicEndpoints {
             parameters: [name, Call.forward],
             answer: .json(.object([SchemaField("topicName", .text), SchemaField("topicId", .text)])),
             refusals: [403, 404, 429], run: delete),
+        Endpoint(
+            "POST", "/api/v1/metadata/topics/{name}/partitions", "addPartitions",
+            "Raises the number of partitions. Keys then belong to other partitions than before.",
+            parameters: [
+                name,
+                .query(
+                    "preview", .choice(["true", "false"]), standard: "false", "true: only checks the change"),
+            ],
+            body: .object([SchemaField("numPartitions", .integer(minimum: 1), "the new total")]),
+            answer: .json(.object([SchemaField("topicName", .text), SchemaField("numPartitions", .count)])),
+            refusals: [404, 409, 429], run: addPartitions),
     ]
 
     static let schemas: [(String, Schema)] = [
@@ -45,6 +57,9 @@ enum TopicEndpoints {
                 summaryFields + [
                     SchemaField("partitions", .list(.named("Partition"))),
                     SchemaField("config", .map(.text), "the settings that the topic has of its own"),
+                    SchemaField(
+                        "isConfigHidden", .boolean, isOptional: true,
+                        "config is empty, because the caller lacks DescribeConfigs"),
                 ])
         ),
         (
@@ -76,6 +91,8 @@ enum TopicEndpoints {
         SchemaField("topicName", .text), SchemaField("topicId", .text),
         SchemaField("isInternal", .boolean, "whether the cluster keeps something of its own in it"),
         SchemaField("numPartitions", .count), SchemaField("replicationFactor", .count),
+        SchemaField("offlinePartitions", .count, "have no leader"),
+        SchemaField("underReplicatedPartitions", .count, "have a leader, and replicas that are not in sync"),
     ]
 
     // MARK: Looking
@@ -107,27 +124,37 @@ enum TopicEndpoints {
         names.isEmpty ? [] : try ask(names, call).filter { $0.errorCode == .none }
     }
 
-    static func writeSummary(_ topic: Topic, _ json: inout JSONText) {
+    static func writeSummary(_ topic: Topic, _ underReplicated: NameDictionary<Int>, _ json: inout JSONText) {
         json.field("topicName", topic.name ?? "")
         json.field("topicId", topic.topicID.description)
         json.field("isInternal", topic.isInternal)
         json.field("numPartitions", topic.partitions.count)
         json.field("replicationFactor", topic.partitions.first?.replicaNodes.count ?? 0)
+        json.field("offlinePartitions", topic.partitions.count { $0.leaderID < 0 })
+        json.field("underReplicatedPartitions", underReplicated[topic.name ?? ""] ?? 0)
+    }
+
+    /// Metadata responses cannot tell these: they do not show which replicas a reassignment is adding.
+    static func underReplicatedCounts(_ call: Call) throws(RequestRefusal) -> NameDictionary<Int> {
+        guard let counts = try call.node().underReplicatedCounts() else { throw .stopping }
+        return counts
     }
 
     private static func answer(
         _ name: String, status: Int, _ call: Call
     ) throws(RequestRefusal) -> HTTPAnswer {
-        let topic = try describe(name, call)
-        let own = try settings(name, call)
+        let (topic, counts) = (try describe(name, call), try underReplicatedCounts(call))
+        let showsSettings = try call.mayDescribeSettings(ofTopic: name)
+        let own = showsSettings ? try settings(name, call) : []
         var answer = HTTPAnswer.json(status) { json in
-            writeSummary(topic, &json)
+            writeSummary(topic, counts, &json)
             json.array("partitions") { json in
                 for partition in topic.partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {
                     json.object { write(partition, &$0) }
                 }
             }
             json.object("config") { json in for (name, value) in own { json.field(name, value) } }
+            if !showsSettings { json.field("isConfigHidden", true) }
         }
         if status == 201 {
             answer.headers.append((name: "Location", value: "/api/v1/metadata/topics/\(name)"))
@@ -187,6 +214,22 @@ enum TopicEndpoints {
         }
         try RequestRefusal.check(result.errorCode, result.errorMessage, subject: "topic \(name)")
         return try answer(name, status: 201, call)
+    }
+
+    private static func addPartitions(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let name = call.text("name")
+        let body = try BodyReader(call.body, fields: ["numPartitions"])
+        let count = try body.integer("numPartitions", 1...Int64(Int32.max))
+        let request = CreatePartitionsRequest(
+            topics: [.init(name: name, count: Int32(count), assignments: nil)],
+            timeoutMilliseconds: call.timeoutMilliseconds, validateOnly: call.text("preview") == "true")
+        let result = try call.ask(request, version: 3).results.first
+        try RequestRefusal.check(
+            result?.errorCode ?? .unknownServerError, result?.errorMessage, subject: "topic \(name)")
+        return HTTPAnswer.json { json in
+            json.field("topicName", name)
+            json.field("numPartitions", count)
+        }
     }
 
     private static func delete(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {

@@ -308,6 +308,7 @@ enum MetadataHandler {
             // A pause for a quota would look like silence.
             return context.respond(response, pausing: 0)
         }
+        if let response = HistoryService.response(to: request, context) { return context.respond(response) }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
             let error = ErrorCode.unsupportedEndpointType

@@ -44,6 +44,8 @@ final class BrokerLane: @unchecked Sendable {
     let quotas: LaneQuotas
     /// Bounds the log lines about refused requests.
     let refusals: BoundedLog
+    /// The same for requests of other nodes, which would displace those of clients after each failover.
+    let nodeRefusals: BoundedLog
     let mover: ReplicaMover
     let producerIDs: ProducerIDs
     let handover: Handover
@@ -88,6 +90,7 @@ final class BrokerLane: @unchecked Sendable {
         memory = RequestMemory(laneCount: placement.laneCount)
         encoder = ResponseEncoder(core.logger)
         refusals = BoundedLog(core.logger)
+        nodeRefusals = BoundedLog(core.logger)
         flusher = LogFlusher(core.lane, core.logs)
         pacer = SyncPacer(
             core.lane, logLane, delayMilliseconds: core.settings[BrokerSettings.syncDelayMilliseconds])

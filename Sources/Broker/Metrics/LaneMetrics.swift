@@ -13,6 +13,7 @@ final class LaneMetrics {
     /// Of topics that have partitions on the lane.
     private var numbers: [TopicID: Int] = [:]
     private(set) var counts = Counts()
+    private var trafficOfDeletedTopics = TopicTraffic()
     /// When the last request had its response.
     private(set) var lastEnd: UInt64 = 0
     /// For the throttle of the balancer's copies. Finer than `Counts.requests`.
@@ -91,9 +92,15 @@ final class LaneMetrics {
     /// The topic was deleted.
     func forget(_ id: TopicID) {
         guard let number = numbers.removeValue(forKey: id) else { return }
-        if number != TopicNumbers.others { counts.traffic[number] = TopicTraffic() }
+        if number != TopicNumbers.others {
+            trafficOfDeletedTopics.merge(counts.traffic[number])
+            counts.traffic[number] = TopicTraffic()
+        }
         topics.giveBack(id)
     }
+
+    /// Of all topics since the start; it never decreases.
+    var totalTraffic: TopicTraffic { counts.traffic.reduce(into: trafficOfDeletedTopics) { $0.merge($1) } }
 
     /// A batch of a producer was appended.
     func noteAppend(topic: Int, recordCount: Int, byteCount: Int, _ codec: CompressionCodec) {

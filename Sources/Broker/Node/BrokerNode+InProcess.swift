@@ -1,4 +1,6 @@
 internal import ClusterMetadata
+public import KafkaProtocol
+internal import NodeLinks
 public import Security
 internal import Settings
 public import SystemIO
@@ -59,6 +61,16 @@ extension BrokerNode {
             }
             if !isSent { done(.scram(.sha256)) }
         }
+    }
+
+    /// Explains why a request was denied on a resource, for responses that have no message. Describe stands
+    /// in for APIs that need no permission but to disclose details.
+    public func explainDenial(of key: APIKey, to user: String, on type: ResourceType, _ resource: String)
+        -> String
+    {
+        let permissions = lanes.apis[key.rawValue]?.access.alternatives ?? []
+        let needed = permissions.last { $0.type == type } ?? permissions.last
+        return denialText(user: user, operation: (needed?.operation ?? .describe).name, resource: resource)
     }
 
     /// Connects to this node without the network. Requests are handled, limited and counted like those of

@@ -49,6 +49,23 @@ extension BrokerNode {
         return survey
     }
 
+    /// For each topic the number of its partitions that have a leader, but are under-replicated. Not from a lane.
+    /// - Returns: nil if the node is stopping.
+    public func underReplicatedCounts() -> NameDictionary<Int>? {
+        guard let image = metadataView()?.image else { return nil }
+        var counts: NameDictionary<Int> = [:]
+        for topic in image.topics.all {
+            counts[topic.name] = topic.partitions.count { partition in
+                let health = PartitionHealth(
+                    hasLeader: partition.leader >= 0, replicaCount: partition.replicas.count,
+                    addingCount: partition.addingReplicas.count, inSyncCount: partition.inSyncReplicas.count,
+                    neededCount: 1)
+                return health.hasLeader && health.isUnderReplicated
+            }
+        }
+        return counts
+    }
+
     private struct MetadataView: Sendable {
         let image: MetadataImage
         let hasQuorum: Bool

@@ -32,6 +32,7 @@ final class NodeAssembly: @unchecked Sendable {
             LoadSampler.self,
             TelemetryService.self,
             ConsumerLagReader.self,
+            HistoryService.self,
             AuditTopic.self,
         ]
     }

@@ -60,7 +60,7 @@ extension BrokerLanes {
 }
 
 extension LaneStatus {
-    fileprivate init(_ core: LaneCore) {
+    init(_ core: LaneCore) {
         var (count, byteCount) = (0, Int64(0))
         for log in core.logs.all where log.partition != MetadataLog.partition {
             count += 1

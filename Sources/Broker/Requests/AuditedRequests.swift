@@ -10,7 +10,7 @@ internal import Transport
 /// by an administrator is a change for the audit log.
 extension RequestContext {
     /// Whether another node sends the request on its own behalf. Any client can choose a node's client ID.
-    private var isFromNode: Bool { caller.nodeID != nil && allowsOnCluster(.clusterAction, isNoted: false) }
+    var isFromNode: Bool { caller.nodeID != nil && allowsOnCluster(.clusterAction, isNoted: false) }
 
     /// The details for a change of a group with this outcome; nil if nothing has changed.
     ///

@@ -235,7 +235,8 @@ final class RequestContext: @unchecked Sendable {
     /// Writes one line to the log. Their number per minute is limited.
     func logRefusal(_ event: StaticString, _ level: LogLevel = .info, _ fields: @autoclosure () -> [LogField])
     {
-        broker.refusals.write(
+        let log = isFromNode ? broker.nodeRefusals : broker.refusals
+        log.write(
             level, event, now: core.lane.now,
             [
                 LogField("peer", connection.peer), LogField("client", caller.clientID),

@@ -180,6 +180,37 @@ public enum FollowerReportField {
     }
 }
 
+/// In `DescribeClusterResponse`: The samples of the broker's history.
+public enum HistoryField {
+    public static let tag: UInt32 = 10012
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
+/// In `DescribeClusterRequest`: Asks for the broker's history after this time. The response lists no
+/// brokers.
+public enum HistorySinceField {
+    public static let tag: UInt32 = 10012
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `BrokerRegistrationRequest`: The latest epoch of this broker that the process knows of, or -1.
 public enum KnownEpochField {
     public static let tag: UInt32 = 10002

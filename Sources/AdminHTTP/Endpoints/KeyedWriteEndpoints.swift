@@ -1,0 +1,87 @@
+internal import Base
+internal import DMQClient
+internal import KafkaProtocol
+internal import RecordFormat
+internal import SystemIO
+internal import TextFormats
+
+/// Writing records to the partitions that their keys select.
+enum KeyedWriteEndpoints {
+    static let all = [
+        Endpoint(
+            "POST", "/api/v1/storage/topics/{topic}/records", "writeRecordsByKey",
+            "Appends records to the partitions that Kafka's Java producer chooses for their keys.",
+            waiting: write, parameters: [.path("topic", .text, "the topic")],
+            body: .oneOf([.named("NewRecord"), .named("NewRecords")]), status: 201,
+            answer: .json(.named("PlacedRecords")), refusals: [404, 413, 429])
+    ]
+
+    static let schemas: [(String, Schema)] = [
+        (
+            "PlacedRecords",
+            .object([
+                SchemaField("topic", .text), SchemaField("count", .count),
+                SchemaField(
+                    "records",
+                    .list(.object([SchemaField("partition", .count), SchemaField("offset", .count)])),
+                    "in the order of the request"),
+            ])
+        )
+    ]
+
+    private typealias Batch = (key: Int32, value: [Record])
+    /// The offset of the first record in each partition.
+    private typealias Offsets = [Int32: Int64]
+
+    private static func write(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        let records = try RecordJSON.records(call.body, now: call.timestamp)
+        let partitions = try choosePartitions(for: records, call)
+        var batches: [Int32: [Record]] = [:]
+        for (partition, record) in zip(partitions, records) { batches[partition, default: []].append(record) }
+        let ordered: [Batch] = batches.sorted { $0.key < $1.key }
+        return try append(ordered[...], after: [:], call).map {
+            (first: Offsets) throws(RequestRefusal) -> HTTPAnswer in
+            var next = first
+            return HTTPAnswer.json(201) { json in
+                json.field("topic", call.text("topic"))
+                json.field("count", partitions.count)
+                json.objects("records", partitions) { partition, json in
+                    json.field("partition", partition)
+                    json.field("offset", next[partition])
+                    next[partition]? += 1
+                }
+            }
+        }
+    }
+
+    /// Records without a key stay together, in any partition that has a leader.
+    private static func choosePartitions(for records: [Record], _ call: Call) throws(RequestRefusal)
+        -> [Int32]
+    {
+        let all = try TopicEndpoints.describe(call.text("topic"), call).partitions
+        var random = SeededGenerator(seed: SystemRandom.seed())
+        let keyless = all.filter { $0.leaderID >= 0 }.randomElement(using: &random)?.partitionIndex ?? 0
+        return records.map { record in
+            guard let key = record.key else { return keyless }
+            return Int32(Murmur2.partition(ofKey: key.span.bytes, partitionCount: max(all.count, 1)))
+        }
+    }
+
+    /// Appends one batch after the other, and stops at the first error.
+    private static func append(
+        _ batches: ArraySlice<Batch>, after written: Offsets, _ call: Call
+    ) throws(RequestRefusal) -> CallStep<Offsets> {
+        guard let batch = batches.first else { return .done(written) }
+        let place = TopicPartition(topic: call.text("topic"), partition: batch.key)
+        let step = try CallStep<Offset>.mappingRefusals { () throws(RequestRefusal) -> CallStep<Offset> in
+            try RecordEndpoints.append(batch.value, to: place, call)
+        } with: { refusal in
+            written.isEmpty ? refusal : refusal.afterAppend
+        }
+        return try step.then { (first: Offset) throws(RequestRefusal) -> CallStep<Offsets> in
+            var written = written
+            written[place.partition] = first.rawValue
+            return try append(batches.dropFirst(), after: written, call)
+        }
+    }
+}

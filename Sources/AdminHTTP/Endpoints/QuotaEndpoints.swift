@@ -1,0 +1,92 @@
+internal import Base
+internal import KafkaProtocol
+internal import TextFormats
+
+/// Quotas of users, client IDs and addresses.
+enum QuotaEndpoints {
+    static let all = [
+        Endpoint(
+            "GET", "/api/v1/quotas", "listQuotas", "All quotas.",
+            answer: .json(.object([SchemaField("quotas", .list(.named("Quota")))])), run: list),
+        Endpoint(
+            "POST", "/api/v1/quotas", "changeQuotas", "Sets quotas of one entity; null removes one.",
+            body: .named("Quota"), answer: .json(.named("Quota")), run: change),
+    ]
+
+    static let schemas: [(String, Schema)] = [
+        (
+            "Quota",
+            .object([
+                SchemaField("entity", .object(entityFields)),
+                SchemaField("values", .map(.orNull(.number)), "by Kafka's names, such as producer_byte_rate"),
+            ])
+        )
+    ]
+
+    private static let parts: [(field: String, type: String)] = [
+        ("user", "user"), ("clientId", "client-id"), ("ip", "ip"),
+    ]
+    private static let entityFields = parts.map {
+        SchemaField($0.field, .orNull(.text), isOptional: true, "null: the default")
+    }
+
+    private struct Quota {
+        var entity: [(type: String, name: String?)] = []
+        var values: [(key: String, value: Double?)] = []
+    }
+
+    private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let response = try call.ask(DescribeClientQuotasRequest(components: [], strict: false), version: 1)
+        try RequestRefusal.check(response.errorCode, response.errorMessage, subject: "quotas")
+        let quotas = (response.entries ?? []).map { entry in
+            Quota(
+                entity: entry.entity.map { ($0.entityType, $0.entityName) },
+                values: entry.values.map { ($0.key, $0.value) })
+        }
+        return HTTPAnswer.json { $0.objects("quotas", quotas, write) }
+    }
+
+    private static func change(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let quota = try read(call)
+        let entry = AlterClientQuotasRequest.EntryData(
+            entity: quota.entity.map { .init(entityType: $0.type, entityName: $0.name) },
+            ops: quota.values.map { .init(key: $0.key, value: $0.value ?? 0, remove: $0.value == nil) })
+        let result = try call.ask(AlterClientQuotasRequest(entries: [entry]), version: 1).entries.first
+        try RequestRefusal.check(
+            result?.errorCode ?? .unknownServerError, result?.errorMessage, subject: "quotas")
+        return HTTPAnswer.json { write(quota, &$0) }
+    }
+
+    private static func read(_ call: Call) throws(RequestRefusal) -> Quota {
+        let body = try BodyReader(call.body, fields: ["entity", "values"])
+        let entity = try BodyReader(
+            body.valueIfGiven("entity") ?? .null, at: "entity", fields: parts.map(\.field))
+        var quota = Quota()
+        for part in parts where entity.valueIfGiven(part.field) != nil {
+            quota.entity.append((part.type, try entity.textIfGiven(part.field)))
+        }
+        guard case .object(let values)? = body.valueIfGiven("values"), !values.isEmpty else {
+            throw body.wrong("values", "is not an object with quotas")
+        }
+        for (key, value) in values.sorted(by: { $0.key < $1.key }) {
+            switch value {
+            case .null: quota.values.append((key, nil))
+            case .integer(let number): quota.values.append((key, Double(number)))
+            case .number(let number): quota.values.append((key, number))
+            default: throw body.wrong("values", "has no number for \(quotedText(key))")
+            }
+        }
+        return quota
+    }
+
+    private static func write(_ quota: Quota, _ json: inout JSONText) {
+        json.object("entity") { json in
+            for part in parts {
+                if let found = quota.entity.first(where: { $0.type == part.type }) {
+                    json.field(part.field, found.name)
+                }
+            }
+        }
+        json.object("values") { json in for (key, value) in quota.values { json.field(key, value) } }
+    }
+}
