@@ -112,7 +112,7 @@ def test_a_user_with_read_sees_the_topic_and_its_records_and_changes_nothing(sys
         "permission": "Deny",
         "operation": "All",
         "patternType": "Prefixed",
-        "host": "10.0.0.0/8",
+        "host": "10.0.0.1",
     }
     admin.post("acls", other, 201)
     assert admin.get("acls") == {"isEnforced": True, "acls": [other, entry]}

@@ -182,7 +182,7 @@ public enum FollowerReportField {
 
 /// In `DescribeClusterResponse`: The samples of the broker's history.
 public enum HistoryField {
-    public static let tag: UInt32 = 10012
+    public static let tag: UInt32 = 10013
 
     /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
     public static func make(numbers: [Int64]) -> UnknownTaggedField {
@@ -198,7 +198,7 @@ public enum HistoryField {
 /// In `DescribeClusterRequest`: Asks for the broker's history after this time. The response lists no
 /// brokers.
 public enum HistorySinceField {
-    public static let tag: UInt32 = 10012
+    public static let tag: UInt32 = 10013
 
     /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
     public static func make(_ number: Int64) -> UnknownTaggedField {
