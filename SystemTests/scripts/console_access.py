@@ -106,7 +106,7 @@ def check_transactions(person, address):
     fill(person, "Cleanup policy", "compact")
     person.press("Create")
     person.sees("Key contains")
-    go(person, "topics/payments/settings", "this topic")
+    go(person, "topics/payments/settings", "cleanup.policy")
     assert texts(person, "tbody tr:first-child code") == ["cleanup.policy", "compact"]
     producer = confluent_kafka.Producer({
         "bootstrap.servers": address, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",

@@ -23,7 +23,7 @@ PAGES = {
     "records": (f"topics/{TOPIC}/records?partition=0&offset=7", "Headers"),
     "settings": (f"topics/{TOPIC}/settings", "retention.ms"), "groups": ("groups", "consumer (KIP-848)"),
     "stuck": (f"groups/{GROUP}", "Skip the record"), "members": ("groups/shipping", "packer"),
-    "brokers": ("brokers", "Controllers"), "broker": ("brokers/2", "settings file"),
+    "brokers": ("brokers", "Controllers"), "broker": ("brokers/2", "node.id"),
     "balance": ("balance", "Moves left"), "consumers": ("topics/tiny/consumers", "shipping"),
     "acls": ("acls", "Authorization is off"),
     "rejections": ("rejections", "raise max.message.bytes")}

@@ -107,17 +107,17 @@ def check_charts(person):
     browser.run(f"""const plain = fetch;
         window.fetch = async (path, options) =>
             path.includes('history') ? Response.json({json.dumps(history)}) : plain(path, options); 0""")
-    go(person, "", "Records 359")
+    go(person, "", "Offsets 359")
     assert texts(person, "[aria-pressed=true]") == ["1 h"]
     assert texts(person, ".plot text")[:3] == ["0", "200", "400"]
     assert len(texts(person, ".curve")) == 2, "the line crosses the missing sample"
     person.press("5 min")
     for key in ("Tab", "Tab", "Tab", "Home", "ArrowRight"):
         browser.key(key)
-    person.sees("Records 330")
+    person.sees("Offsets 330")
     browser.run("""const plot = document.querySelector('.plot'), box = plot.getBoundingClientRect();
         plot.dispatchEvent(new PointerEvent('pointermove', { clientX: box.left + box.width / 2 }))""")
-    person.sees("Records 344")
+    person.sees("Offsets 344")
 
 
 def main(address, folder):

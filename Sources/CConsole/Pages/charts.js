@@ -12,7 +12,7 @@ function axisMaximum(value, isSize) {
     const unit = isSize ? 1024 ** Math.floor(Math.log2(least) / 10) : 1;
     if (isSize && least / unit > 800) return 1024 * unit;
     const power = unit * 10 ** Math.floor(Math.log10(least / unit));
-    const steps = power === 1 ? [2, 4, 6, 8, 10] : [1, 1.6, 2, 3, 4, 6, 8, 10];
+    const steps = power === unit ? [1, 2, 4, 6, 8, 10] : [1, 1.6, 2, 3, 4, 6, 8, 10];
     return power * steps.find((step) => step * power >= least);
 }
 

@@ -11,7 +11,7 @@ const charts = [
     { title: 'Produce latency', format: latency, empty: 'No produce requests in this period.',
         series: [{ name: 'p50', key: 'produceP50Ms' }, { name: 'p99', key: 'produceP99Ms' }] },
     { title: 'Consumer lag', format: shortCount, empty: 'The lag has not been measured in this period.',
-        series: [{ name: 'Records', key: 'lag' }] },
+        series: [{ name: 'Offsets', key: 'lag' }] },
     { title: 'Disk use', format: bytes, isSize: true, series: [{ name: 'All replicas', key: 'logBytes' }] },
 ];
 const periods = [['5 min', 300000], ['15 min', 900000], ['1 h', 3600000]];
