@@ -49,7 +49,7 @@ extension BrokerNode {
         return survey
     }
 
-    /// For each topic the number of its partitions that have a leader, but are under-replicated. Not from a lane.
+    /// Counts the under-replicated partitions with a leader in each topic. Not from a lane.
     /// - Returns: nil if the node is stopping.
     public func underReplicatedCounts() -> NameDictionary<Int>? {
         guard let image = metadataView()?.image else { return nil }
