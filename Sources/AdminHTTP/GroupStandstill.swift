@@ -1,7 +1,7 @@
 internal import ClusterRules
 internal import RecordFormat
 
-/// Why a group does not get further in a partition that has records for it.
+/// Why a group is stalled in a partition that has records for it.
 enum GroupStandstill: String, CaseIterable {
     /// The next record was deleted before the group has read it.
     case recordDeleted = "RECORD_DELETED"
@@ -45,6 +45,24 @@ enum GroupStandstill: String, CaseIterable {
         guard let group, !group.members.isEmpty else { return .noMember }
         if group.isReconciling || group.state.hasSuffix("Rebalance") { return .rebalancing }
         return group.members.contains { $0.partitions.contains(partition) } ? .notCommitting : .notAssigned
+    }
+
+    /// Lost records come first, and groups that may only be out of use last.
+    static let worstFirst: [Self] = [.recordDeleted, .notCommitting, .rebalancing, .notAssigned, .noMember]
+
+    /// One sentence for all groups that are stalled for this reason.
+    func summary(groups: [String], partitionCount: Int) -> String {
+        let reason =
+            switch self {
+            case .recordDeleted: "unread records were deleted"
+            case .noMember: "no member is running"
+            case .notAssigned: "no member is assigned"
+            case .rebalancing: "a rebalance has not ended"
+            case .notCommitting: "the members do not commit"
+            }
+        let names = shortList(groups, limit: 3)
+        return (groups.count == 1 ? "Group \(names) is" : "Groups \(names) are")
+            + " stalled in \(partitionCount) partition\(partitionCount == 1 ? "" : "s"): \(reason)."
     }
 
     var message: String {

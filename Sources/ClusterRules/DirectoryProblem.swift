@@ -42,3 +42,36 @@ public enum DirectoryProblem: Sendable, Equatable {
     /// Something does not work now, or records are gone.
     public var isSevere: Bool { self != .nearlyFull && self != .slow }
 }
+
+extension Finding {
+    /// The problem of a log directory in words.
+    public static func ofDirectory(_ path: String, broker: Int32, _ problem: DirectoryProblem) -> Finding {
+        let name = "log directory \(path) of broker \(broker)"
+        func finding(_ state: String, _ remedy: String) -> Finding {
+            Finding(
+                problem.isSevere ? .broken : .atRisk, .disk, "\(name) \(state)", remedy: remedy,
+                nodes: [broker])
+        }
+        let repair = "look at the kernel's log, and repair or replace the disk"
+        switch problem {
+        case .lostRecords(let count):
+            // Without the node: a past loss does not explain what is wrong with the broker now.
+            return Finding(
+                .broken, .partitions,
+                "\(name) has lost \(count) record\(count == 1 ? "" : "s"), committed or possibly committed, "
+                    + "that a new leader lacked",
+                remedy:
+                    "the broker's log names the partitions; produce the records again, or restore a backup")
+        case .offline: return finding("is offline: it has failed", "\(repair); then restart the broker")
+        case .slow: return finding("is slow: its disk stalls", repair)
+        case .hanging: return finding("hangs: its disk does not answer", repair)
+        case .full(let free):
+            var full = finding(
+                "is full and accepts no records",
+                "free some space, lower the retention of large topics, or add a disk")
+            full.details = ["\(free >> 20) MiB are free; it needs more than dmq.disk.reserve.bytes"]
+            return full
+        case .nearlyFull: return Finding(.advice, .disk, "\(name) is nearly full", remedy: "dmq log-dirs")
+        }
+    }
+}

@@ -14,15 +14,17 @@ extension Finding {
         case "demoted":
             return Finding(
                 .atRisk, .broker, "broker \(id) is demoted, and others lead in its place\(detail)",
-                remedy: "look at its log, its disks and its network; it leads again when it has recovered")
+                remedy: "look at its log, its disks and its network; it leads again when it has recovered",
+                nodes: [id])
         case "lost" where replicaCount > 0:
             return Finding(
                 .atRisk, .broker, "broker \(id) is lost, and not all of its replicas are restored\(detail)",
-                remedy: "start it, or run dmq broker replace \(id) NEW; dmq cluster balance shows the copies")
+                remedy: "start it, or run dmq broker replace \(id) NEW; dmq cluster balance shows the copies",
+                nodes: [id])
         case "lost":
             return Finding(
                 .atRisk, .broker, "broker \(id) is lost, and has no replicas any more\(detail)",
-                remedy: "start it, or run dmq broker unregister \(id)")
+                remedy: "start it, or run dmq broker unregister \(id)", nodes: [id])
         default: return nil
         }
     }

@@ -11,20 +11,36 @@ public struct Finding: Sendable, Equatable {
     }
 
     /// What it is about.
-    public enum Subject: Sendable { case quorum, broker, partitions }
+    public enum Subject: Sendable { case quorum, broker, partitions, disk }
 
-    public let severity: Severity
+    public internal(set) var severity: Severity
     public let subject: Subject
     /// Half a sentence.
     public let text: String
     /// Half a sentence; for advice only a command.
     public let remedy: String
+    /// The nodes at fault.
+    public let nodes: [Int32]
+    /// Consequences and further evidence, half a sentence each.
+    public internal(set) var details: [String] = []
 
-    init(_ severity: Severity, _ subject: Subject, _ text: String, remedy: String) {
+    /// Cause and remedy for a terminal.
+    public var line: String { "\(text); \(remedy)" }
+
+    init(_ severity: Severity, _ subject: Subject, _ text: String, remedy: String, nodes: [Int32] = []) {
+        self.nodes = nodes
         self.severity = severity
         self.subject = subject
         self.text = text
         self.remedy = remedy
+    }
+
+    /// The reader may not describe the cluster, so its health is unknown.
+    /// - Parameter message: names the user and the permission.
+    public static func ofDenial(_ message: String) -> Finding {
+        Finding(
+            .broken, .broker, message, remedy: "ask an administrator to run dmq acl add USER describe cluster"
+        )
     }
 
     /// Two voters are less available than one: the quorum stops if either of them does.
@@ -37,8 +53,10 @@ public struct Finding: Sendable, Equatable {
 }
 
 /// Node IDs for a message: `broker 1`, `brokers 1, 2`.
-public func brokerList(_ ids: [Int32]) -> String {
-    (ids.count == 1 ? "broker " : "brokers ") + ids.map { "\($0)" }.joined(separator: ", ")
+public func brokerList(_ ids: [Int32]) -> String { idList("broker", ids) }
+
+func idList(_ noun: String, _ ids: [Int32]) -> String {
+    (ids.count == 1 ? "\(noun) " : "\(noun)s ") + ids.map { "\($0)" }.joined(separator: ", ")
 }
 
 /// The first few of many names for a message: `a, b, c, and 7 more`.

@@ -28,13 +28,10 @@ public struct PartitionHealth: Sendable, Equatable {
 }
 
 /// What is wrong with a partition, the worst first.
-public enum PartitionProblem: Sendable, CaseIterable {
+public enum PartitionProblem: Sendable {
     case offline
     case underMinimum
     case underReplicated
-
-    /// Something does not work now. Otherwise it may stop working after one more failure.
-    public var isSevere: Bool { self != .underReplicated }
 }
 
 /// Counts partitions by their health. A partition can be in several of the counts.
@@ -47,8 +44,6 @@ public struct PartitionCounts: Sendable, Equatable {
     public private(set) var offline = 0
     /// Replicas are being added or removed.
     public private(set) var reassigning = 0
-    /// Here each partition counts at most once, for its worst problem.
-    public private(set) var problems: [PartitionProblem: Int] = [:]
 
     public init() {}
 
@@ -60,6 +55,5 @@ public struct PartitionCounts: Sendable, Equatable {
         if health.isUnderMinimum { underMinimum += 1 }
         if health.isAtMinimum { atMinimum += 1 }
         if isReassigning { reassigning += 1 }
-        if let problem = health.problem { problems[problem, default: 0] += 1 }
     }
 }

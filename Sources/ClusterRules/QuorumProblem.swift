@@ -14,6 +14,12 @@ public enum QuorumProblem: Sendable, Equatable {
     /// A voter that has not fetched for this time counts as missing.
     private static let silenceMilliseconds: Int64 = 5_000
 
+    /// Whether a member of the quorum other than its leader has stopped fetching.
+    public static func isSilent(_ lastFetch: Int64?, now: Int64) -> Bool {
+        guard let lastFetch, lastFetch >= 0 else { return true }
+        return now.subtractingSaturated(lastFetch) > silenceMilliseconds
+    }
+
     /// Finds the problems in a description of the quorum. Times are milliseconds since 1970.
     /// - Parameters:
     ///   - leader: nil if there is none.
@@ -24,12 +30,8 @@ public enum QuorumProblem: Sendable, Equatable {
         observers: [(id: Int32, lastFetch: Int64?)] = [], now: Int64
     ) -> [QuorumProblem] {
         guard let leader else { return [.noLeader] }
-        func isSilent(_ lastFetch: Int64?) -> Bool {
-            guard let lastFetch, lastFetch >= 0 else { return true }
-            return now.subtractingSaturated(lastFetch) > silenceMilliseconds
-        }
-        let silent = voters.filter { $0.id != leader && isSilent($0.lastFetch) }
-        let following = Set(observers.filter { !isSilent($0.lastFetch) }.map { $0.id })
+        let silent = voters.filter { $0.id != leader && isSilent($0.lastFetch, now: now) }
+        let following = Set(observers.filter { !isSilent($0.lastFetch, now: now) }.map { $0.id })
         var problems = voters.filter { following.contains($0.id) }.map { QuorumProblem.otherDisk($0.id) }
         problems += silent.filter { !following.contains($0.id) }.map { QuorumProblem.silentVoter($0.id) }
         let (followingCount, majority) = (voters.count - silent.count, voters.count / 2 + 1)
@@ -39,13 +41,5 @@ public enum QuorumProblem: Sendable, Equatable {
             problems.append(.bareMajority)
         }
         return problems
-    }
-
-    /// Something does not work now. Otherwise it may stop working after one more failure.
-    public var isSevere: Bool {
-        switch self {
-        case .noLeader, .noMajority: true
-        case .silentVoter, .otherDisk, .bareMajority: false
-        }
     }
 }

@@ -1,7 +1,7 @@
 internal import Base
 public import RecordFormat
 
-/// Finds why partitions have no leader, and replicas on brokers that are not registered.
+/// Finds why partitions have no leader, and replicas that are not in sync or on unregistered brokers.
 public struct ReplicaSurvey: Sendable {
     /// Why the controller elects no leader. The brokers are those with all committed records.
     public enum Cause: Hashable, Sendable {
@@ -12,6 +12,25 @@ public struct ReplicaSurvey: Sendable {
         case electing([Int32])
         /// The last replica with all committed records has come back without them.
         case lostLog
+
+        var faultyBrokers: [Int32] {
+            switch self {
+            case .offline(let ids), .unregistered(let ids), .failedDirectory(let ids): ids
+            case .electing, .lostLog: []
+            }
+        }
+    }
+
+    /// A broker that is not in sync, and what that means for `acks=all`. The worst sorts first.
+    struct Shortage: Hashable, Comparable {
+        enum Margin: Comparable { case underMinimum, atMinimum, aboveMinimum }
+
+        let margin: Margin
+        let broker: Int32
+
+        static func < (left: Shortage, right: Shortage) -> Bool {
+            (left.margin, left.broker) < (right.margin, right.broker)
+        }
     }
 
     /// A partition without a leader.
@@ -31,6 +50,10 @@ public struct ReplicaSurvey: Sendable {
     public private(set) var leaderless: [Leaderless] = []
     /// The numbers of replicas on brokers that are not registered.
     private var orphans: [Int32: Int] = [:]
+    private(set) var shortages: [Shortage: [TopicPartition]] = [:]
+
+    /// The topics that findings may name, with repetitions.
+    public var topics: [String] { leaderless.map(\.partition.topic) + shortages.values.joined().map(\.topic) }
 
     public init(registered: Set<Int32>, online: Set<Int32>) {
         self.registered = registered
@@ -40,6 +63,20 @@ public struct ReplicaSurvey: Sendable {
     /// Counts the replicas of any partition.
     public mutating func count(_ replicas: [Int32]) {
         for replica in replicas where !registered.contains(replica) { orphans[replica, default: 0] += 1 }
+    }
+
+    /// Adds a partition with a leader.
+    /// - Parameter adding: the replicas that a reassignment adds, which are not expected to be in sync.
+    public mutating func addLed(
+        _ partition: TopicPartition, _ health: PartitionHealth, replicas: [Int32], inSync: [Int32],
+        adding: [Int32]
+    ) {
+        if health.problem == nil { return }
+        let margin: Shortage.Margin =
+            health.isUnderMinimum ? .underMinimum : health.isAtMinimum ? .atMinimum : .aboveMinimum
+        for broker in replicas where !inSync.contains(broker) && !adding.contains(broker) {
+            shortages[Shortage(margin: margin, broker: broker), default: []].append(partition)
+        }
     }
 
     /// Adds a partition without a leader.
@@ -88,7 +125,7 @@ public struct ReplicaSurvey: Sendable {
                 Finding(
                     .atRisk, .broker,
                     "broker \(broker) is not registered, but has \(count) replica\(count == 1 ? "" : "s")",
-                    remedy: "move them with dmq broker drain \(broker)")
+                    remedy: "move them with dmq broker drain \(broker)", nodes: [broker])
             }
     }
 
@@ -130,6 +167,6 @@ public struct ReplicaSurvey: Sendable {
             }
         return Finding(
             .broken, .partitions, "no leader for \(shortList(partitions, limit: namedCount)): \(reason)",
-            remedy: remedy)
+            remedy: remedy, nodes: cause.faultyBrokers)
     }
 }

@@ -144,9 +144,9 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
         case .tls(let error): "\(error)"
         case .badAddress(let text): "\"\(text)\" is not the address of a broker"
         case .link(let error): "\(error)"
-        case .refused(let broker, let api, let subject, let code, let message):
+        case .refused(let broker, let api, let subject, let code, _):
             "\(api.name) of \(subject) at broker \(broker) failed with \(code.name): "
-                + Self.trimmed(message ?? code.message)
+                + (refusalReason ?? "")
         case .unknownPartition(let topic, let partition, let reason):
             "there is no " + (partition.map { "partition \($0) of " } ?? "") + "topic \(topic): \(reason)"
         case .unavailable(let partition, let reason): "\(partition) is not available: \(reason)"
@@ -180,6 +180,13 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
         case .closed: "the client was closed"
         case .system(let reason): reason
         }
+    }
+
+    /// Why the broker has refused the request; nil for other errors.
+    package var refusalReason: String? {
+        guard case .refused(_, let api, let subject, let code, let message) = self else { return nil }
+        if let message, !message.isEmpty, message != code.message { return Self.trimmed(message) }
+        return MissingPermission.text(api, code, subject: subject) ?? Self.trimmed(code.message)
     }
 
     private static func trimmed(_ text: String) -> String {

@@ -84,6 +84,12 @@ public struct ClientProperties: Sendable {
     /// `client.id`, nil if it is not set.
     public var clientID: String? { text("client.id") }
 
+    /// The user that logs in with a password; nil with a token of either kind.
+    package var userName: String? {
+        let jaas = text("sasl.jaas.config").flatMap { try? JAASConfiguration(parsing: $0) }
+        return jaas?.usesDelegationToken == true ? nil : text("sasl.username") ?? jaas?.login?.user
+    }
+
     /// The value of the first of these names that has one.
     func text(_ names: String...) -> String? {
         names.lazy.compactMap { values[$0] }.first { !$0.isEmpty }

@@ -28,9 +28,11 @@ extension ErrorCode {
 enum ErrorRemedy {
     static func text(_ error: LinkError) -> String {
         switch error {
+        case .unreachable(let attempts) where attempts.contains(where: ProtocolMismatch.isNamed): ""
+        case .disconnected(_, _, let reason) where ProtocolMismatch.isNamed(in: reason): ""
         case .unreachable: "check that a broker runs there and that the address is right"
-        case .disconnected: "see the broker's log for the reason: it may ask for a user and a password"
-        case .timedOut: "the broker is overloaded, stuck or unreachable: see its log, or allow more time"
+        case .disconnected: "see the broker's log for the reason"
+        case .timedOut: "see dmq cluster health and the broker's log, or allow more time"
         case .unsupportedAPI(_, let api, _, _):
             releases[api].map { "it needs Kafka \($0) or later" } ?? "use a newer broker"
         case .malformed: "check that it is a Kafka listener, and not one for TLS or HTTP"
@@ -61,8 +63,9 @@ enum ErrorRemedy {
         case .invalidConfig: "dmq config list shows the settings and their values"
         case .notEnoughReplicas, .notEnoughReplicasAfterAppend:
             "wait for replicas to catch up, or lower min.insync.replicas"
-        case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed:
-            "ask for the permission"
+        case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed,
+            .transactionalIDAuthorizationFailed:
+            "an administrator can grant it with dmq acl add"
         case .nonEmptyGroup: "stop its members first"
         case .groupSubscribedToTopic: "stop the members that read it first"
         case .groupIDNotFound: "dmq group list shows the groups"

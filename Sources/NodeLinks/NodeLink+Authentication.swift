@@ -20,7 +20,8 @@ extension NodeLink {
                 let offered = $0.mechanisms.joined(separator: ", ")
                 refuse(login, "the listener has no \(login.mechanism.name), only \(offered)")
             case .illegalSaslState:
-                refuse(login, "the listener does not use SASL; set security.protocol=PLAINTEXT")
+                let wanted = configuration.tls == nil ? "PLAINTEXT" : "SSL"
+                refuse(login, "the listener does not use SASL; set security.protocol=\(wanted)")
             default: refuse(login, $0.errorCode.message)
             }
         }

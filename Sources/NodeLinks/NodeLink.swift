@@ -48,6 +48,8 @@ public final class NodeLink: RPCChannelDelegate {
     var isRenewalWaiting = false
     /// The last login was refused or reached the wrong node, and the log says so.
     private var hasLoggedRefusal = false
+    /// A response has shown that the node accepts this link's security protocol.
+    private var hasServed = false
     /// Called when the connection is lost, and when an attempt fails.
     public var lost: (LinkError) -> Void = { _ in }
     /// Called when the connection is ready for requests.
@@ -329,6 +331,7 @@ public final class NodeLink: RPCChannelDelegate {
             let index = inFlight.firstIndex(where: { $0.correlationID == correlationID })
         else { return drop("a response to an unknown request came") }
         let exchange = inFlight.remove(at: index)
+        if exchange.api != .apiVersions { hasServed = true }
         finish(exchange) { $0.succeed(frame, from: self.name) }
         if isRenewalWaiting { renewSessionIfAnswered() }
     }
@@ -340,7 +343,9 @@ public final class NodeLink: RPCChannelDelegate {
             return refuseConnection(
                 .insecure(node: name, reason: failure.reason), event: "no TLS connection to a node")
         }
-        connectionLost("\(reason)", ConnectFailure(reason))
+        let mismatch =
+            hasServed ? nil : ProtocolMismatch(reason, configuration, isNegotiated: !versions.isEmpty)
+        connectionLost("\(reason)" + (mismatch.map { "; \($0.rawValue)" } ?? ""), ConnectFailure(reason))
     }
 
     /// Closes the connection. Requests in flight fail, waiting requests wait for the next connection.

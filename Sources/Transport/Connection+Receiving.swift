@@ -256,6 +256,11 @@ extension Connection {
             return
         }
         lane.counters.countRefusal(.http)
+        refuseHTTP()
+    }
+
+    /// Reads the head of an HTTP request, answers with an error, and closes the connection.
+    func refuseHTTP() {
         phase = .http
         noteFrameBegun()
         receive(into: nil, sharedLimit: HTTPHead.byteLimit)
@@ -264,7 +269,7 @@ extension Connection {
     private func takeHTTP(_ slice: BufferSlice) {
         if closesWhenSent == nil, http.consumeBytes(slice) {
             closesWhenSent = .http
-            enqueueRaw(HTTPHead.answer)
+            enqueueRaw(security != nil && session == nil ? HTTPHead.tlsRequired : HTTPHead.notServed)
         }
         // Keep reading and discarding input, until the peer closes or the connection times out.
         if phase == .http { receiveHTTP() }

@@ -61,7 +61,7 @@ extension Connection {
                         ? "use https:// for this listener"
                         : "let the client use security.protocol=SSL or SASL_SSL at this listener"),
             ])
-        close(.tlsRequired)
+        if isHTTP { refuseHTTP() } else { close(.tlsRequired) }
     }
 }
 

@@ -2,7 +2,7 @@ internal import SystemIO
 internal import TextFormats
 
 /// Finds the end of the headers of an HTTP request. A listener that does not serve HTTP uses this to know
-/// when to send its 404 response.
+/// when to send its error response.
 struct HTTPHead {
     /// After this many bytes the response is sent even if the request head has not ended.
     static let byteLimit = 16 << 10
@@ -30,18 +30,28 @@ struct HTTPHead {
         return byteCount >= Self.byteLimit
     }
 
-    /// The 404 response that every HTTP request gets.
-    static let answer: [UInt8] = {
+    /// The response of a node without an HTTP interface.
+    static let notServed = answer(
+        "404 Not Found", "not_found",
+        "This address speaks the Kafka protocol; no HTTP interface is served here.",
+        hint: "Connect a Kafka client: kcat -b <this host and port> -L")
+
+    /// The response to plain text at a listener with TLS. A browser would only report a closed connection.
+    static let tlsRequired = answer(
+        "400 Bad Request", "tls_required", "This listener requires TLS.",
+        hint: "Use https:// instead of http://.")
+
+    private static func answer(_ status: String, _ code: String, _ message: String, hint: String) -> [UInt8] {
         var json = JSONText()
         json.object { json in
-            json.field("error", "not_found")
-            json.field("message", "This address speaks the Kafka protocol; no HTTP interface is served here.")
-            json.field("hint", "Connect a Kafka client: kcat -b <this host and port> -L")
+            json.field("error", code)
+            json.field("message", message)
+            json.field("hint", hint)
         }
         let body = json.bytes
         let head =
-            "HTTP/1.1 404 Not Found\r\nContent-Type: application/json\r\n"
+            "HTTP/1.1 \(status)\r\nContent-Type: application/json\r\n"
             + "Content-Length: \(body.count)\r\nConnection: close\r\n\r\n"
         return Array(head.utf8) + body
-    }()
+    }
 }

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -74,13 +75,16 @@ enum ClientOptions {
                 "no broker can be reached: \(attempts.joined(separator: ", ")); trying again for \(span)")
         }
         let client = try Client(configuration)
-        do {
-            let value = try await body(client)
-            await client.close()
-            return value
-        } catch {
-            await client.close()
-            throw error
+        return try await MissingPermission.user.withValue(FailureCause.user(configuration, properties)) {
+            do {
+                let value = try await body(client)
+                await client.close()
+                return value
+            } catch {
+                let explained = await FailureCause.explaining(error, client)
+                await client.close()
+                throw explained
+            }
         }
     }
 
@@ -95,6 +99,7 @@ enum ClientOptions {
             let output = Output()
             let isClean = try await body(client, output)
             try output.flush()
+            if !isClean, let finding = await Admin(client).lostMajority() { Program.complain(finding.line) }
             return isClean ? 0 : 1
         }
     }

@@ -70,7 +70,11 @@ enum Program {
             // The reader of the output has closed it, as `head` does.
             return 0
         } catch {
-            if let advice = KafkaOptions.advice(error) { complain(advice) } else { complain(about: error) }
+            if let advice = KafkaOptions.advice(error, command: arguments.first) {
+                complain(advice)
+            } else {
+                complain(about: error)
+            }
             return isWrongUsage(error) ? CommandLineError.exitStatus : 1
         }
     }

@@ -18,7 +18,6 @@ struct HealthTests {
         #expect(health(inSync: 1).problem == .underMinimum)
         #expect(health(inSync: 1, needed: nil).problem == .underReplicated)
         #expect(health(inSync: 1, hasLeader: false).problem == .offline)
-        #expect(PartitionProblem.allCases.map(\.isSevere) == [true, true, false])
     }
 
     @Test("replicas that a reassignment adds do not make a partition under-replicated")
@@ -27,14 +26,13 @@ struct HealthTests {
         #expect(health(inSync: 2, adding: 2).problem == .underReplicated)
     }
 
-    @Test("a partition is in each count that applies, but has one problem")
+    @Test("a partition is in each count that applies")
     func counts() {
         var counts = PartitionCounts()
         counts.add(health(inSync: 1, hasLeader: false), isReassigning: false)
         counts.add(health(inSync: 2), isReassigning: true)
         #expect([counts.total, counts.underReplicated] == [2, 2])
         #expect([counts.offline, counts.underMinimum, counts.atMinimum, counts.reassigning] == [1, 1, 1, 1])
-        #expect(counts.problems == [.offline: 1, .underReplicated: 1])
     }
 
     @Test("voters that have stopped fetching count against the majority")

@@ -4,21 +4,22 @@ internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
 
-/// How far groups are behind, and where they do not get further.
+/// How far groups are behind, and where they are stalled.
 enum LagEndpoints {
     private static let stallParameter = Parameter.query(
         "patienceMs", .integer(0...86_400_000, .milliseconds), standard: "60000",
-        "a group stands still if it has not committed for so long although a record waits for it")
+        "a group is stalled if it has not committed for so long although a record waits for it")
 
     static let all = [
         Endpoint(
             "GET", "/api/v1/lag", "listLag",
-            "Lag of all groups, and the partitions in which they stand still.",
+            "Lag of all groups, and the partitions in which they are stalled.",
             parameters: [stallParameter],
             answer: .json(
                 .object([
                     SchemaField("groups", .list(.named("GroupLagSummary"))),
                     SchemaField("standstills", .list(.named("Standstill"))),
+                    SchemaField("stalls", .list(.named("Stall")), "one for each reason, the worst first"),
                     SchemaField("isComplete", .boolean, "false: there are more groups or standstills"),
                     SchemaField("missingBrokers", .list(.count), "the groups that they keep are missing"),
                 ])), run: list),
@@ -33,8 +34,9 @@ enum LagEndpoints {
             "GroupLagSummary",
             .object(
                 GroupEndpoints.summaryFields + [
-                    SchemaField("totalLag", .orNull(.count), "null: the coordinator has not answered"),
-                    SchemaField("standstillCount", .count, "partitions in which it stands still"),
+                    SchemaField(
+                        "totalLag", .orNull(.count), "in offsets; null: the coordinator has not answered"),
+                    SchemaField("standstillCount", .count, "partitions in which it is stalled"),
                 ])
         ),
         (
@@ -42,8 +44,17 @@ enum LagEndpoints {
             .object(
                 [SchemaField("groupId", .text)] + placeFields + [
                     SchemaField("offset", .count, "of the record at which it stands"),
-                    SchemaField("lag", .count),
+                    SchemaField("lag", .count, lagMeaning),
                 ] + reasonFields)
+        ),
+        (
+            "Stall",
+            .object([
+                SchemaField("reason", .choice(GroupStandstill.allCases.map(\.rawValue))),
+                SchemaField("groupIds", .list(.text)), SchemaField("partitionCount", .count),
+                SchemaField("lag", .count, lagMeaning), SchemaField("message", .text),
+                SchemaField("hint", .text, "what to do"),
+            ])
         ),
         (
             "GroupLag",
@@ -52,7 +63,7 @@ enum LagEndpoints {
                     SchemaField("epoch", .orNull(.integer), "null in classic groups"),
                     SchemaField("members", .list(.named("LagMember"))),
                     SchemaField("partitions", .list(.named("PartitionLag"))),
-                    SchemaField("totalLag", .count),
+                    SchemaField("totalLag", .count, lagMeaning),
                 ])
         ),
         (
@@ -74,13 +85,15 @@ enum LagEndpoints {
                     SchemaField("committedAt", .orNull(.integer), "milliseconds since 1970"),
                     SchemaField("startOffset", .orNull(.count), "null: the partition has no leader"),
                     SchemaField("endOffset", .orNull(.count)),
-                    SchemaField("lag", .orNull(.count), "records that the group has not read"),
+                    SchemaField("lag", .orNull(.count), lagMeaning),
                     SchemaField("lagMs", .orNull(.count), "age of the next record; 0: there is none"),
                     SchemaField("standstill", .orNull(.object(reasonFields))),
                 ])
         ),
     ]
 
+    private static let lagMeaning =
+        "offsets up to the high watermark; dmq_consumer_lag_records counts only readable records"
     private static let placeFields = [SchemaField("topic", .text), SchemaField("partition", .count)]
     private static let reasonFields = [
         SchemaField("reason", .choice(GroupStandstill.allCases.map(\.rawValue))),
@@ -176,22 +189,44 @@ enum LagEndpoints {
                     }
                 }
             }
-            json.array("standstills") { json in
-                for one in found {
-                    json.object { json in
-                        json.field("groupId", one.group)
-                        json.field("topic", one.place.topic)
-                        json.field("partition", one.place.partition)
-                        json.field("offset", max(one.progress.offset, one.progress.startOffset))
-                        json.field("lag", one.progress.lag)
-                        let reason = GroupStandstill.reason(
-                            one.progress, one.place, descriptions[one.group])
-                        write(reason, one.progress, &json)
-                    }
-                }
-            }
+            write(found, descriptions, &json)
             json.field("isComplete", groups.count == all.count && readCount < readLimit)
             json.array("missingBrokers") { json in for id in missing { json.value(id) } }
+        }
+    }
+
+    private static func write(
+        _ found: [Found], _ descriptions: NameDictionary<GroupDescription>, _ json: inout JSONText
+    ) {
+        func reason(_ one: Found) -> GroupStandstill {
+            .reason(one.progress, one.place, descriptions[one.group])
+        }
+        json.array("standstills") { json in
+            for one in found {
+                json.object { json in
+                    json.field("groupId", one.group)
+                    json.field("topic", one.place.topic)
+                    json.field("partition", one.place.partition)
+                    json.field("offset", max(one.progress.offset, one.progress.startOffset))
+                    json.field("lag", one.progress.lag)
+                    write(reason(one), one.progress, &json)
+                }
+            }
+        }
+        let byReason = Dictionary(grouping: found, by: reason)
+        json.array("stalls") { json in
+            for cause in GroupStandstill.worstFirst {
+                guard let stalled = byReason[cause] else { continue }
+                let groups = NameSet(stalled.map(\.group)).sorted()
+                json.object { json in
+                    json.field("reason", cause.rawValue)
+                    json.array("groupIds") { json in for group in groups { json.value(group) } }
+                    json.field("partitionCount", stalled.count)
+                    json.field("lag", stalled.reduce(Int64(0)) { $0.addingSaturated($1.progress.lag) })
+                    json.field("message", cause.summary(groups: groups, partitionCount: stalled.count))
+                    json.field("hint", cause.hint)
+                }
+            }
         }
     }
 

@@ -1,3 +1,4 @@
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RecordFormat
 internal import TextFormats
@@ -31,6 +32,9 @@ enum RaftEndpoints {
             "RaftReplica",
             .object([
                 SchemaField("nodeId", .count),
+                SchemaField(
+                    "state", .choice(["LEADER", "FOLLOWER", "UNREACHABLE", "UNATTACHED"]),
+                    "UNATTACHED: it runs, but there is no leader"),
                 SchemaField("logEndOffset", .integer, "-1: not known"),
                 SchemaField("lag", .orNull(.count), "records that it does not have yet"),
                 SchemaField("lastFetchTimestamp", .integer, "milliseconds since 1970; -1: not known"),
@@ -63,6 +67,13 @@ enum RaftEndpoints {
         return partition
     }
 
+    static func isSilent(_ replica: DescribeQuorumResponse.ReplicaState, in quorum: Quorum, _ call: Call)
+        -> Bool
+    {
+        replica.replicaID != quorum.leaderID
+            && QuorumProblem.isSilent(replica.lastFetchTimestamp, now: call.timestamp)
+    }
+
     private static func status(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let node = try call.node()
         let own = node.configuration.nodeID
@@ -70,6 +81,15 @@ enum RaftEndpoints {
         let applied = node.controllerStatus()?.committedOffset
         let isLeader = quorum.leaderID == own
         let isVoter = quorum.currentVoters.contains { $0.replicaID == own }
+        // Without a leader there are no times of fetches.
+        let unreachable = quorum.leaderID < 0 ? try ClusterExamination.ownContact(call).unreachable : nil
+        func state(_ replica: DescribeQuorumResponse.ReplicaState) -> String {
+            if let unreachable {
+                return unreachable.contains(replica.replicaID) ? "UNREACHABLE" : "UNATTACHED"
+            }
+            if replica.replicaID == quorum.leaderID { return "LEADER" }
+            return isSilent(replica, in: quorum, call) ? "UNREACHABLE" : "FOLLOWER"
+        }
         return HTTPAnswer.json { json in
             json.field("nodeId", own)
             json.field("currentTerm", quorum.leaderEpoch.rawValue)
@@ -81,19 +101,22 @@ enum RaftEndpoints {
             json.field("lastApplied", applied ?? quorum.highWatermark.rawValue)
             let end = quorum.currentVoters.first { $0.replicaID == quorum.leaderID }?.logEndOffset.rawValue
             json.array("voters") { json in
-                for replica in quorum.currentVoters { json.object { write(replica, end, &$0) } }
+                for replica in quorum.currentVoters {
+                    json.object { write(replica, state(replica), end, &$0) }
+                }
             }
             json.array("observers") { json in
-                for replica in quorum.observers { json.object { write(replica, end, &$0) } }
+                for replica in quorum.observers { json.object { write(replica, state(replica), end, &$0) } }
             }
         }
     }
 
     private static func write(
-        _ replica: DescribeQuorumResponse.ReplicaState, _ end: Int64?, _ json: inout JSONText
+        _ replica: DescribeQuorumResponse.ReplicaState, _ state: String, _ end: Int64?, _ json: inout JSONText
     ) {
         let own = replica.logEndOffset.rawValue
         json.field("nodeId", replica.replicaID)
+        json.field("state", state)
         json.field("logEndOffset", own)
         json.field("lag", own < 0 ? nil : end.map { max($0 - own, 0) })
         json.field("lastFetchTimestamp", replica.lastFetchTimestamp)

@@ -39,11 +39,19 @@ enum ReplicationEndpoints {
                 SchemaField("leader", .integer, "-1: none"),
                 SchemaField("replicas", .list(.count)),
                 SchemaField("isr", .list(.count)),
+                SchemaField("replicaStates", .list(.named("ReplicaState")), "in the order of the replicas"),
                 SchemaField("highWatermark", .orNull(.count), "null where it was not asked for"),
                 SchemaField("addingReplicas", .list(.count), "replicas that a reassignment adds"),
                 SchemaField("removingReplicas", .list(.count), "replicas that a reassignment removes"),
                 SchemaField(
                     "followers", .list(.named("FollowerLag")), "empty where the leader has not answered"),
+            ])
+        ),
+        (
+            "ReplicaState",
+            .object([
+                SchemaField("broker", .count),
+                SchemaField("state", .choice(["LEADER", "IN_SYNC", "OUT_OF_SYNC", "ADDING", "OFFLINE"])),
             ])
         ),
         (
@@ -64,6 +72,13 @@ enum ReplicationEndpoints {
 
         var isShort: Bool { image.inSyncReplicasNodes.count < image.replicaNodes.count }
         var isOffline: Bool { image.leaderID < 0 }
+
+        func state(of broker: Int32, adding: [Int32]) -> String {
+            if image.offlineReplicas.contains(broker) { return "OFFLINE" }
+            if broker == image.leaderID { return "LEADER" }
+            if image.inSyncReplicasNodes.contains(broker) { return "IN_SYNC" }
+            return adding.contains(broker) ? "ADDING" : "OUT_OF_SYNC"
+        }
     }
 
     /// What the metadata of clients do not say.
@@ -144,6 +159,14 @@ enum ReplicationEndpoints {
         let move = details.moves[place.name]
         list("addingReplicas", move?.addingReplicas ?? [])
         list("removingReplicas", move?.removingReplicas ?? [])
+        json.array("replicaStates") { json in
+            for broker in place.image.replicaNodes {
+                json.object { json in
+                    json.field("broker", broker)
+                    json.field("state", place.state(of: broker, adding: move?.addingReplicas ?? []))
+                }
+            }
+        }
         json.array("followers") { json in
             guard let report = details.reports[place.name] else { return }
             for follower in report.followers {

@@ -25,6 +25,7 @@ enum ControllerRoute {
 /// | `MetadataFeed` | hands committed metadata to the lanes |
 /// | `BrokerMembership` | registers this broker and sends its heartbeats |
 /// | `PeerWatch` | finds brokers that do not answer, and whether this one is cut off |
+/// | `ContactSurvey` | probes all other nodes for a diagnosis |
 /// | `BrokerDemotions` | takes leaderships from faulty brokers, while this node is the active controller |
 /// | `BrokerFencing` | fences brokers without heartbeats, while this node is the active controller |
 /// | `PartitionUpkeep` | moves leaders and adds replicas, while this node is the active controller |
@@ -41,6 +42,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private let mutations: MutationQuotas
     private(set) lazy var fencing = BrokerFencing(core, quorumMember)
     private lazy var demoter = BrokerDemotions(core, quorumMember)
+    private(set) lazy var contactSurvey = ContactSurvey(quorumMember)
     private lazy var peerWatch = PeerWatch(core, self)
     private(set) lazy var upkeep = PartitionUpkeep(core, quorumMember)
     private(set) lazy var tokenUpkeep = DelegationTokenUpkeep(core, quorumMember)

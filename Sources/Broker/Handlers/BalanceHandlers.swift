@@ -29,7 +29,7 @@ enum BalanceHandlers {
         }
         guard let command = command(operation, request) else { return describe(request, context) }
         if request.validateOnly { return dryRun(command, request, context) }
-        guard context.allowsOnCluster(.alter) else { return DeniedRequest.answer(request, context) }
+        guard context.allowsOnCluster(.alter) else { return DeniedRequest.answer(request, .alter, context) }
         context.submit(command) { answer in
             switch answer.result {
             case .failure(let refusal): refuse(refusal, context)

@@ -56,19 +56,20 @@ enum ConfigurationHandlers {
     ) throws(CommandRefusal) {
         let isAllowed: Bool
         let code: ErrorCode
+        let resource: String
         switch ConfigurationResourceType(rawValue: type) {
         case .topic:
             isAllowed = context.allows(operation, .topic, name)
-            code = .topicAuthorizationFailed
+            (code, resource) = (.topicAuthorizationFailed, "topic \(name)")
         case .group:
             isAllowed = context.allows(operation, .group, name)
-            code = .groupAuthorizationFailed
+            (code, resource) = (.groupAuthorizationFailed, "group \(name)")
         case .broker, .brokerLogger, .clientMetrics:
             isAllowed = context.allowsOnCluster(operation)
-            code = .clusterAuthorizationFailed
+            (code, resource) = (.clusterAuthorizationFailed, "the cluster")
         case nil: return
         }
-        if !isAllowed { throw CommandRefusal(code, code.message) }
+        if !isAllowed { throw CommandRefusal(code, context.denial(of: operation, on: resource)) }
     }
 
     private static func entries(

@@ -308,6 +308,9 @@ enum MetadataHandler {
             // A pause for a quota would look like silence.
             return context.respond(response, pausing: 0)
         }
+        if ContactQuestionField.isPresent(in: request.unknownTaggedFields) {
+            return ContactSurvey.answer(request, context)
+        }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
             let error = ErrorCode.unsupportedEndpointType

@@ -52,7 +52,7 @@ enum TopicHandlers {
             ? .all : context.allowed(.create, .topic, request.topics.lazy.map(\.name))
         for asked in request.topics {
             do throws(CommandRefusal) {
-                guard mayCreate.contains(asked.name) else { throw denied }
+                guard mayCreate.contains(asked.name) else { throw denied(.create, asked.name, context) }
                 topics.append(try newTopic(asked))
             } catch {
                 refused.append(failed(asked.name, error, context))
@@ -85,8 +85,12 @@ enum TopicHandlers {
         }
     }
 
-    private static let denied = CommandRefusal(
-        .topicAuthorizationFailed, ErrorCode.topicAuthorizationFailed.message)
+    private static func denied(
+        _ operation: AccessOperation, _ name: String?, _ context: RequestContext
+    ) -> CommandRefusal {
+        let resource = name.map { "topic \($0)" } ?? "the topic"
+        return CommandRefusal(.topicAuthorizationFailed, context.denial(of: operation, on: resource))
+    }
 
     private static func newTopic(
         _ asked: CreateTopicsRequest.CreatableTopic
@@ -207,7 +211,8 @@ enum TopicHandlers {
         let isAbsent = mayDescribe && topics[name] == nil
         if context.allows(.delete, .topic, name, isNoted: !isAbsent) { return nil }
         let isKnown = topic.name != nil || mayDescribe
-        return failed(isKnown ? name : nil, topic.id, isAbsent ? topic.absence : denied, context)
+        let refusal = isAbsent ? topic.absence : denied(.delete, topic.name, context)
+        return failed(isKnown ? name : nil, topic.id, refusal, context)
     }
 
     private static func deleted(
@@ -242,7 +247,9 @@ enum TopicHandlers {
 
     private static func grow(_ request: CreatePartitionsRequest, _ context: RequestContext) {
         let mayAlter = context.allowed(.alter, .topic, request.topics.lazy.map(\.name))
-        let refused = request.topics.filter { !mayAlter.contains($0.name) }.map { ($0.name, denied) }
+        let refused = request.topics.filter { !mayAlter.contains($0.name) }.map {
+            ($0.name, denied(.alter, $0.name, context))
+        }
         let topics = request.topics.filter { mayAlter.contains($0.name) }.map { asked in
             CreatePartitions.Growth(
                 name: asked.name, partitionCount: asked.count,

@@ -97,9 +97,7 @@ final class LaneCore: @unchecked Sendable {
 
     /// The settings of a topic: its own, then the broker's.
     func topicSettings(_ topic: TopicImage) -> TopicSettingValues {
-        TopicSettingValues(
-            broker: settings, own: metadata.configurations[.topic(topic.name)],
-            replicationFactor: max(topic.partitions.first?.replicas.count ?? 1, 1))
+        metadata.settings(of: topic, broker: settings)
     }
 
     // MARK: Partitions
@@ -186,5 +184,14 @@ extension SettingValues {
     func overridden(by metadata: MetadataImage, nodeID: Int32) -> SettingValues {
         replacing(.allBrokers, with: metadata.configurations[.allBrokers]).values
             .replacing(.thisBroker, with: metadata.configurations[.broker(nodeID)]).values
+    }
+}
+
+extension MetadataImage {
+    /// The settings of a topic, with the broker's as defaults.
+    func settings(of topic: TopicImage, broker: SettingValues) -> TopicSettingValues {
+        TopicSettingValues(
+            broker: broker, own: configurations[.topic(topic.name)],
+            replicationFactor: max(topic.partitions.first?.replicas.count ?? 1, 1))
     }
 }

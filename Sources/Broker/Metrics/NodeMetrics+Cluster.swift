@@ -67,7 +67,10 @@ extension NodeMetrics {
         func labels(_ lag: ConsumerLag) -> [MetricLabel] { [("group", lag.group), ("topic", lag.topic)] }
         writer.write(
             "dmq_consumer_lag_records", .gauge,
-            "records that a group has not read; told by the node of its coordinator",
+            """
+            records that a read_committed consumer of the group has yet to read; dmq group and REST count \
+            offsets instead
+            """,
             lags.lags,
             labels
         ) { Int($0.recordCount) }

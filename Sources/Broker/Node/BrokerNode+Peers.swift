@@ -43,18 +43,20 @@ extension BrokerNode {
     /// - Parameter request: the request for the broker with this ID; nil leaves that broker out.
     /// - Returns: nil if the node is stopping.
     public func askOthers<Request: RequestMessage>(
-        version: Int16, _ request: @escaping @Sendable (Int32) -> Request?
+        version: Int16, includesFenced: Bool = false, _ request: @escaping @Sendable (Int32) -> Request?
     ) -> PeerAnswers<Request.Response>? {
         BlockingCall.wait { done in
             let isSent = lanes.first.perform { lane in
-                Self.askOthers(request, version: version, on: lane.core) { done($0) }
+                Self.askOthers(request, version: version, includesFenced: includesFenced, on: lane.core) {
+                    done($0)
+                }
             }
             if !isSent { done(nil) }
         }
     }
 
     private static func askOthers<Request: RequestMessage>(
-        _ request: (Int32) -> Request?, version: Int16, on core: LaneCore,
+        _ request: (Int32) -> Request?, version: Int16, includesFenced: Bool, on core: LaneCore,
         _ done: @escaping (PeerAnswers<Request.Response>) -> Void
     ) {
         let others = core.metadata.brokers.sorted.filter { $0.id != core.nodeID }.compactMap { broker in
@@ -72,14 +74,16 @@ extension BrokerNode {
             done(result)
         }
         for (number, (broker, request)) in others.enumerated() {
-            guard !broker.isFenced, let peer = core.peer(broker.id) else {
+            guard includesFenced || !broker.isFenced, let peer = core.peer(broker.id) else {
                 gathering.recordAnswer((broker.id, nil), number)
                 continue
             }
-            core.peers.ask(
-                request, versions: version...version, of: peer.id, at: peer.address, .partitions,
-                milliseconds: PeerLinks.answerMilliseconds
-            ) { gathering.recordAnswer((peer.id, (try? $0.get())?.body), number) }
+            // A slow answer must not hold up the requests of coordinators on a shared connection.
+            core.peers.askWaiting(
+                request, version: version, of: peer, milliseconds: PeerLinks.answerMilliseconds
+            ) {
+                gathering.recordAnswer((peer.id, (try? $0.get())?.body), number)
+            }
         }
         if others.isEmpty { gathering.finishIfEmpty() }
     }

@@ -2,6 +2,7 @@ internal import ClusterMetadata
 public import ClusterRules
 internal import RaftController
 internal import RecordFormat
+internal import Settings
 
 extension BrokerNode {
     /// What decides whether this node has rejoined its cluster. Not from a lane.
@@ -25,19 +26,28 @@ extension BrokerNode {
         return facts
     }
 
-    /// The partitions without a leader, and the replicas on brokers that are not registered. Not from a lane.
+    /// The partitions that lack a leader or replicas. Not from a lane.
     /// - Returns: nil if the node is stopping.
     public func replicaSurvey() -> ReplicaSurvey? {
-        guard let image = metadataView()?.image else { return nil }
+        guard let view = metadataView() else { return nil }
+        let image = view.image
         let brokers = image.brokers.sorted
         var survey = ReplicaSurvey(
             registered: Set(brokers.map(\.id)), online: Set(brokers.filter { !$0.isFenced }.map(\.id)))
         for topic in image.topics.sortedByName {
+            let minimum = image.settings(of: topic, broker: view.settings)[
+                TopicSettings.minimumInSyncReplicas]
             for (number, partition) in topic.partitions.enumerated() {
                 survey.count(partition.replicas)
-                if partition.leader >= 0 { continue }
+                let place = TopicPartition(topic: topic.name, partition: Int32(number))
+                if partition.leader >= 0 {
+                    survey.addLed(
+                        place, partition.health(minimum: minimum), replicas: partition.replicas,
+                        inSync: partition.inSyncReplicas, adding: partition.addingReplicas)
+                    continue
+                }
                 survey.addLeaderless(
-                    TopicPartition(topic: topic.name, partition: Int32(number)), replicas: partition.replicas,
+                    place, replicas: partition.replicas,
                     complete: partition.inSyncReplicas + partition.eligibleLeaders,
                     lastLeaders: partition.lastKnownLeaders,
                     failed: partition.replicas.filter {
@@ -51,6 +61,7 @@ extension BrokerNode {
 
     private struct MetadataView: Sendable {
         let image: MetadataImage
+        let settings: SettingValues
         let hasQuorum: Bool
     }
 
@@ -61,7 +72,7 @@ extension BrokerNode {
                 done(
                     host.map { host in
                         MetadataView(
-                            image: host.image,
+                            image: host.image, settings: host.core.settings,
                             hasQuorum: host.controller.isOnlyVoter
                                 || host.controller.leaderID != nil && host.feed.quorum.hasCaughtUp)
                     })

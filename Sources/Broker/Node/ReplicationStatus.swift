@@ -72,6 +72,15 @@ extension BrokerLanes {
     }
 }
 
+extension PartitionImage {
+    /// - Parameter minimum: the topic's `min.insync.replicas`.
+    func health(minimum: Int) -> PartitionHealth {
+        PartitionHealth(
+            hasLeader: leader >= 0, replicaCount: replicas.count, addingCount: addingReplicas.count,
+            inSyncCount: inSyncReplicas.count, neededCount: minimumInSyncReplicas(minimum))
+    }
+}
+
 extension LaneCore {
     fileprivate func countPartitions(ofTopic name: String?, into status: inout ReplicationStatus) {
         let topics =
@@ -80,10 +89,7 @@ extension LaneCore {
         for topic in topics {
             let minimum = topicSettings(topic)[TopicSettings.minimumInSyncReplicas]
             for partition in topic.partitions {
-                let health = PartitionHealth(
-                    hasLeader: partition.leader >= 0, replicaCount: partition.replicas.count,
-                    addingCount: partition.addingReplicas.count, inSyncCount: partition.inSyncReplicas.count,
-                    neededCount: partition.minimumInSyncReplicas(minimum))
+                let health = partition.health(minimum: minimum)
                 let isReassigning = !partition.addingReplicas.isEmpty || !partition.removingReplicas.isEmpty
                 status.cluster.add(health, isReassigning: isReassigning)
                 guard partition.leader == nodeID else { continue }

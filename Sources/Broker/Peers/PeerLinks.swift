@@ -35,6 +35,8 @@ final class PeerLinks {
         case ownRecords
         /// Questions whether a node is there.
         case probes
+        /// The probes of `ContactSurvey`.
+        case brokerContact, voterContact
         /// The regular pings of `PeerWatch`.
         case pings
         /// Fetches of followers, which wait for new records.
@@ -47,9 +49,9 @@ final class PeerLinks {
         /// Whether these requests go to the listener of controllers.
         var isForController: Bool {
             switch self {
-            case .metadataLog, .elections, .voters, .membership, .commands, .loadReports: true
+            case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
-                .pings, .waiting:
+                .pings, .brokerContact, .waiting:
                 false
             }
         }
@@ -176,6 +178,9 @@ final class PeerLinks {
     func leaveWrongNode(_ node: Int32, _ use: Use, _ reason: String) {
         links[Key(node: node, use: use)]?.leaveWrongNode(reason)
     }
+
+    /// Closes one connection. The next request opens a new one without a backoff.
+    func close(_ node: Int32, _ use: Use) { links.removeValue(forKey: Key(node: node, use: use))?.close() }
 
     /// Closes all connections; unanswered requests fail.
     func close() {

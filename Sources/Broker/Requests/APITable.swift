@@ -54,8 +54,8 @@ final class ServedAPI: Sendable {
             (context, frame, parsed) throws(ProtocolError) in
             let limit = context.core.configuration.requestElementCount
             let request = try parsed.decode(Request.self, from: frame.bytes, maximumElementCount: limit)
-            if isOfCluster && !access.allowsOnCluster(context) {
-                return DeniedRequest.answer(request, context)
+            if isOfCluster, !access.allowsOnCluster(context), let needed = access.alternatives.last {
+                return DeniedRequest.answer(request, needed.operation, context)
             }
             handle(request, context)
         }

@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import NodeLinks
 internal import Security
 
 /// What the caller of a request may do. Without an authorizer that is everything.
@@ -57,6 +58,14 @@ extension RequestContext {
     /// The same for the cluster; none for callers that may not describe it.
     var authorizedClusterOperations: Int32 {
         allowsOnCluster(.describe) ? authorizedOperations(on: .cluster, ResourceType.clusterName) : 0
+    }
+
+    /// The error message for a denied request.
+    /// - Parameter resource: must reveal no name that the request does not contain.
+    func denial(of operation: AccessOperation, on resource: String) -> String {
+        // A name from a request can be longer than a message may be.
+        let shown = String(decoding: resource.utf8.prefix(300), as: UTF8.self)
+        return denialText(user: "\(caller.principal)", operation: operation.name, resource: shown)
     }
 
     // MARK: Audit

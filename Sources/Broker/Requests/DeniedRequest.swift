@@ -1,13 +1,37 @@
 internal import KafkaProtocol
+internal import Security
 
 /// Answers requests about the cluster from callers without the permission. As in Kafka,
 /// CLUSTER_AUTHORIZATION_FAILED stands for everything that the request asked for.
 enum DeniedRequest {
-    static func answer(_ request: some RequestMessage, _ context: RequestContext) {
+    static func answer(
+        _ request: some RequestMessage, _ operation: AccessOperation, _ context: RequestContext
+    ) {
         guard let response = request.errorResponse(.clusterAuthorizationFailed) else {
             // Clients could misread any other answer.
             return context.connection.close(because: "\(context.caller.principal) is not authorized")
         }
-        context.respond(response)
+        guard var explained = response as? any ExplainedResponse else { return context.respond(response) }
+        explained.errorMessage = context.denial(of: operation, on: "the cluster")
+        context.respond(explained)
     }
 }
+
+/// A response with one error message for the whole request.
+private protocol ExplainedResponse: ResponseMessage {
+    var errorMessage: String? { get set }
+}
+
+extension AddRaftVoterResponse: ExplainedResponse {}
+extension AlterPartitionReassignmentsResponse: ExplainedResponse {}
+extension BalanceResponse: ExplainedResponse {}
+extension CoordinateResponse: ExplainedResponse {}
+extension DescribeACLsResponse: ExplainedResponse {}
+extension DescribeClientQuotasResponse: ExplainedResponse {}
+extension DescribeClusterResponse: ExplainedResponse {}
+extension DescribeQuorumResponse: ExplainedResponse {}
+extension DescribeUserScramCredentialsResponse: ExplainedResponse {}
+extension ListPartitionReassignmentsResponse: ExplainedResponse {}
+extension RemoveRaftVoterResponse: ExplainedResponse {}
+extension UnregisterBrokerResponse: ExplainedResponse {}
+extension UpdateFeaturesResponse: ExplainedResponse {}

@@ -1,3 +1,4 @@
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -27,8 +28,8 @@ enum BrokerCommand {
             case .replace: return try await ReplaceRun(command, admin, output, old: ids[0], new: ids[1]).run()
             case .moveLogs: return try await ReplicaMove(command, admin, output, broker: ids[0]).run()
             case .unregister:
-                return try await forEach(ids, command, output, "unregistered") {
-                    try await unregister($0, admin)
+                return try await forEach(ids, command, output, "unregistered", isDryRun: command.isDryRun) {
+                    try await unregister($0, admin, isDryRun: command.isDryRun)
                 }
             }
         }
@@ -65,7 +66,7 @@ enum BrokerCommand {
             ReplicaMove.description,
             CommandDescription(
                 name: "unregister", summary: "Removes offline brokers from the cluster for good.",
-                arguments: ids),
+                options: [DryRun.option], arguments: ids),
         ])
 
     static func nodeID(_ text: String) throws(CommandLineError) -> Int32 {
@@ -76,7 +77,7 @@ enum BrokerCommand {
     }
 
     private static func forEach(
-        _ ids: [Int32], _ command: ParsedCommand, _ output: Output, _ done: String,
+        _ ids: [Int32], _ command: ParsedCommand, _ output: Output, _ done: String, isDryRun: Bool = false,
         _ body: (Int32) async throws -> Void
     ) async throws -> Bool {
         var isClean = true
@@ -86,10 +87,10 @@ enum BrokerCommand {
                 if command.flag("json") {
                     try output.json {
                         $0.field("broker", id)
-                        $0.field(done, true)
+                        $0.field(done, !isDryRun)
                     }
                 } else {
-                    try output.line("broker \(id) \(done)")
+                    try output.line("broker \(id) \(isDryRun ? command.outcome(done) : done)")
                 }
             } catch {
                 Program.complain("\(error)")
@@ -108,8 +109,14 @@ enum BrokerCommand {
     }
 
     /// Unregisters a broker, and warns of what stays behind.
-    private static func unregister(_ id: Int32, _ admin: Admin) async throws {
-        try await admin.unregisterBroker(id)
+    private static func unregister(_ id: Int32, _ admin: Admin, isDryRun: Bool) async throws {
+        if !isDryRun {
+            try await admin.unregisterBroker(id)
+        } else if try await !admin.describeCluster(includesFenced: true).brokers.contains(where: {
+            $0.id == id
+        }) {
+            throw CommandFailure("there is no broker \(id); dmq broker list shows the brokers")
+        }
         let topics = (try? await admin.describeTopics())?.values.compactMap { try? $0.get() } ?? []
         let count = topics.replicaCount(on: id)
         if count > 0 {
@@ -138,11 +145,14 @@ enum BrokerCommand {
         let cluster = try await admin.describeCluster(includesFenced: true)
         let topics = try await admin.describeTopics().values.compactMap { try? $0.get() }
         let cordoned = await Cordon.brokers(among: cluster.brokers, admin)
+        let outage = await admin.lostMajority(cluster)
+        if let outage { Program.complain(outage.line) }
         var rows: [Row] = []
         for broker in cluster.brokers {
-            var state = [broker.isFenced ? "offline" : "online"]
+            let isMissing = outage?.nodes.contains(broker.id) ?? false
+            var state = [broker.isFenced || isMissing ? "offline" : "online"]
             if cordoned.contains(broker.id) { state.append("cordoned") }
-            if broker.id == cluster.controllerID { state.append("controller") }
+            if broker.id == cluster.controllerID, outage == nil { state.append("controller") }
             var row = Row(broker: broker, state: state)
             for partition in topics.flatMap(\.partitions) {
                 if partition.leader == broker.id { row.leaderCount += 1 }

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -22,7 +23,7 @@ enum ClusterCommand {
             try await ClientOptions.withOutput(command) { client, _ in
                 try await ExportRun(command, client).run()
             }
-        case .health: try await ClientOptions.withOutput(command) { try await health(command, $0, $1) }
+        case .health: try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
         case .balance: try await balance(command)
         case .quorum: try await withAdmin(command, showQuorum)
         case .addController: try await withAdmin(command, addController)
@@ -67,7 +68,7 @@ enum ClusterCommand {
             CommandDescription(
                 name: "remove-controller",
                 summary: "Makes a voter an observer, which still follows the metadata.",
-                arguments: node,
+                options: [DryRun.option], arguments: node,
                 examples: [CommandExample("dmq cluster remove-controller 2", "before node 2 goes for good")]),
             RecoverQuorumCommand.description,
             CommandDescription(
@@ -79,7 +80,7 @@ enum ClusterCommand {
                         summary: "change a level"),
                     CommandOption(
                         "downgrade", .flag, summary: "allow lower levels if no metadata is lost"),
-                    CommandOption("dry-run", .flag, summary: "check only"),
+                    CommandOption("dry-run", .flag, summary: "check the new levels and show them"),
                 ],
                 examples: [
                     CommandExample(
@@ -104,62 +105,13 @@ enum ClusterCommand {
     }
 
     private static func showQuorum(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
+        // Without a majority the request would only time out.
+        if let outage = await admin.lostMajority(try await admin.describeCluster()) {
+            throw CommandFailure(outage.line)
+        }
         try QuorumReport.write(
             try await admin.describeQuorum(), asJSON: command.flag("json"),
             now: SystemClock().wallClockMilliseconds(), output)
-    }
-
-    // MARK: health
-
-    private static func health(_ command: ParsedCommand, _ client: Client, _ output: Output) async throws
-        -> Bool
-    {
-        let milliseconds = command.duration("timeout").wholeMilliseconds
-        let report = try await ClusterHealth.Report(client, milliseconds: milliseconds)
-        let health = ClusterHealth(report)
-        if command.flag("json") {
-            try output.json { json in
-                json.field("healthy", health.problems.isEmpty)
-                json.array("problems") { json in
-                    for problem in health.problems {
-                        json.object { json in
-                            json.field("severe", problem.isSevere)
-                            json.field("text", problem.text)
-                        }
-                    }
-                }
-                json.array("advice") { json in
-                    for advice in health.advice {
-                        json.object { json in
-                            json.field("text", advice.text)
-                            json.field("command", advice.command)
-                        }
-                    }
-                }
-                json.array("moves") { json in
-                    for move in health.moves {
-                        json.object { json in
-                            json.field("topic", move.partition.topic)
-                            json.field("partition", move.partition.partition)
-                            move.state.write(&json)
-                        }
-                    }
-                }
-            }
-        } else {
-            for problem in health.problems {
-                try output.line((problem.isSevere ? "broken: " : "at risk: ") + problem.text)
-            }
-            for advice in health.advice {
-                let caveat = advice.caveat.map { " (\($0))" } ?? ""
-                try output.line("advice: \(advice.text); run \(advice.command)\(caveat)")
-            }
-            for move in health.moves {
-                try output.line("moving: \(move.partition) \(move.state.progress ?? "")")
-            }
-            try output.line(health.verdict + health.summary)
-        }
-        return health.problems.isEmpty
     }
 
     // MARK: Voters
@@ -243,15 +195,19 @@ enum ClusterCommand {
         _ command: ParsedCommand, _ admin: Admin, _ output: Output
     ) async throws {
         let id = try BrokerCommand.nodeID(command.arguments[0])
-        try await removeVoter(id, admin)
-        try tell(id, isVoter: false, command, output)
+        try await removeVoter(id, admin, isDryRun: command.isDryRun)
+        if command.isDryRun, !command.flag("json") { return try output.line("node \(id) would vote no more") }
+        try tell(id, isVoter: command.isDryRun, command, output)
     }
 
-    static func removeVoter(_ id: Int32, _ admin: Admin) async throws {
-        guard let voter = try await admin.describeQuorum().voters.first(where: { $0.id == id }) else {
+    static func removeVoter(_ id: Int32, _ admin: Admin, isDryRun: Bool = false) async throws {
+        let voters = try await admin.describeQuorum().voters
+        guard let voter = voters.first(where: { $0.id == id }) else {
             throw CommandFailure("node \(id) is no voter; dmq cluster quorum shows the voters")
         }
-        try await admin.removeVoter(id, directoryID: directory(of: voter))
+        if isDryRun, voters.count == 1 { throw CommandFailure("node \(id) is the only voter") }
+        let directory = try directory(of: voter)
+        if !isDryRun { try await admin.removeVoter(id, directoryID: directory) }
     }
 
     /// - Throws: if the voters cannot be changed yet.
@@ -288,31 +244,40 @@ enum ClusterCommand {
             }
             return (setting.name, level)
         }
-        if !changes.isEmpty {
+        let levels = Dictionary(changes, uniquingKeysWith: { _, last in last })
+        if !levels.isEmpty {
             try await admin.updateFeatures(
-                Dictionary(changes, uniquingKeysWith: { _, last in last }),
-                isDowngrade: command.flag("downgrade"), onlyValidates: command.flag("dry-run"))
+                levels, isDowngrade: command.flag("downgrade"), onlyValidates: command.flag("dry-run"))
         }
-        try output.list(
-            try await admin.describeFeatures(), asJSON: command.flag("json"),
-            [
-                .text("feature", "name") { $0.name }, .number("level", "level") { $0.level },
-                .number("from", "oldest") { $0.supported.lowerBound },
-                .number("to", "newest") { $0.supported.upperBound },
-            ])
+        var columns: [ListColumn<FeatureDescription>] = [
+            .text("feature", "name") { $0.name }, .number("level", "level") { $0.level },
+            .number("from", "oldest") { $0.supported.lowerBound },
+            .number("to", "newest") { $0.supported.upperBound },
+        ]
+        if command.isDryRun {
+            columns.append(.number("would be", "newLevel") { levels[$0.name] ?? $0.level })
+        }
+        try output.list(try await admin.describeFeatures(), asJSON: command.flag("json"), columns)
     }
 
     // MARK: info
 
     private static func info(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws {
         let cluster = try await admin.describeCluster()
-        if command.flag("json") { try json(cluster, output) } else { try text(cluster, output) }
+        let outage = await admin.lostMajority(cluster)
+        if command.flag("json") {
+            try json(cluster, outage, output)
+        } else {
+            try text(cluster, outage, output)
+        }
+        try output.flush()
+        if let outage { throw CommandFailure(outage.line) }
     }
 
-    private static func json(_ cluster: ClusterDescription, _ output: Output) throws {
+    private static func json(_ cluster: ClusterDescription, _ outage: Finding?, _ output: Output) throws {
         try output.json { json in
             json.field("clusterID", cluster.clusterID)
-            json.field("controller", cluster.controllerID)
+            json.field("controller", outage == nil ? cluster.controllerID : nil)
             json.array("brokers") { json in
                 for broker in cluster.brokers {
                     json.object { json in
@@ -327,12 +292,14 @@ enum ClusterCommand {
         }
     }
 
-    private static func text(_ cluster: ClusterDescription, _ output: Output) throws {
+    private static func text(_ cluster: ClusterDescription, _ outage: Finding?, _ output: Output) throws {
         try output.line("cluster \(cluster.clusterID)")
         var table = TextTable(columns: [("broker", .right), ("address", .left), ("rack", .left), ("", .left)])
         for broker in cluster.brokers {
-            let roles = [
-                broker.id == cluster.controllerID ? "controller" : nil, broker.isFenced ? "fenced" : nil,
+            let roles: [String?] = [
+                broker.id == cluster.controllerID && outage == nil ? "controller" : nil,
+                broker.isFenced ? "fenced" : nil,
+                outage?.nodes.contains(broker.id) == true ? "missing" : nil,
             ]
             table.append([
                 "\(broker.id)", "\(broker.endpoint)", broker.rack ?? "",

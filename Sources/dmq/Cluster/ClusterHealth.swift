@@ -2,20 +2,14 @@ import Base
 import Broker
 internal import ClusterRules
 internal import ClusterTools
+internal import CommandLineKit
 import DMQClient
 import RecordFormat
 import SystemIO
 internal import TextFormats
 
-/// The problems that `dmq cluster health` finds.
+/// `dmq cluster health`: collects the facts for a `Diagnosis`, and prints it.
 struct ClusterHealth {
-    /// One problem.
-    struct Problem: Equatable {
-        /// Something does not work now. Otherwise it may stop working after one more failure.
-        let isSevere: Bool
-        let text: String
-    }
-
     /// What the cluster says about itself.
     struct Report {
         var cluster: ClusterDescription
@@ -25,6 +19,7 @@ struct ClusterHealth {
         /// seconds to respond.
         var quorumTime: Int64
         var topics: [TopicDescription]
+        var contacts: [NodeContact] = []
         var directories: [LogDirectoryDescription] = []
         /// Errors of brokers that are online according to the metadata, but did not describe their
         /// directories.
@@ -48,11 +43,10 @@ struct ClusterHealth {
         let state: ReplicaState
     }
 
-    private(set) var problems: [Problem] = []
-    private(set) var moves: [Move] = []
-    private(set) var summary = ""
-    /// The start of the last line; empty if there are problems.
-    private(set) var verdict = ""
+    private let problems: [Finding]
+    private var moves: [Move] = []
+    /// The last line; nil if the cluster could not be examined.
+    private var summary: String?
 
     /// A risk that is no problem and leaves the exit status as it is: a cluster may keep its feature levels
     /// on purpose, and a nearly full disk works.
@@ -63,127 +57,88 @@ struct ClusterHealth {
         var caveat: String?
     }
 
-    private(set) var advice: [Advice]
+    private var advice: [Advice] = []
 
-    init(_ report: Report) {
-        advice = FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
+    /// - Returns: the exit status.
+    static func run(_ command: ParsedCommand, _ client: Client) async throws -> Int32 {
+        let health: ClusterHealth
+        do {
+            let milliseconds = command.duration("timeout").wholeMilliseconds
+            health = ClusterHealth(try await Report(client, milliseconds: milliseconds))
+        } catch let error as ClientError where error.code == .clusterAuthorizationFailed {
+            health = ClusterHealth(denial: error)
+        }
+        let output = Output()
+        if command.flag("json") { try output.json(health.writeFields) } else { try health.writeLines(output) }
+        try output.flush()
+        return health.problems.isEmpty ? 0 : 1
+    }
+
+    private init(denial: ClientError) { problems = [.ofDenial(denial.refusalReason ?? denial.fact)] }
+
+    private init(_ report: Report) {
+        let diagnosis = Diagnosis(report.facts)
+        problems = diagnosis.problems
+        advice = diagnosis.advice.map { Advice(text: $0.text, command: $0.remedy) }
+        advice += FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
         }
-        let voters = (report.quorum?.voters ?? []).map { (id: $0.id, lastFetch: $0.lastFetchTimestamp) }
-        let observers = (report.quorum?.observers ?? []).map { (id: $0.id, lastFetch: $0.lastFetchTimestamp) }
-        for problem in QuorumProblem.all(
-            leader: report.quorum?.leaderID, voters: voters, observers: observers, now: report.quorumTime)
-        {
-            add(problem.isSevere, Self.text(problem))
-        }
-        for broker in report.cluster.brokers where broker.isFenced {
-            add(false, "broker \(broker.id) is offline")
-        }
-        for (broker, error) in report.silentBrokers.sorted(by: { $0.key < $1.key }) {
-            add(false, "broker \(broker) does not respond: \(error.fact)")
-        }
-        for directory in report.directories {
-            look(at: directory, reserve: report.reserves[directory.broker] ?? 0)
-        }
-        for finding in report.findings { add(finding) }
-        for topic in report.topics.sorted(by: { $0.name < $1.name }) { look(at: topic, report) }
-        if problems.isEmpty {
-            verdict =
-                Finding.ofVoters(count: voters.count) == nil
-                ? "all is well: " : "works, but no voter may fail: "
-        }
-        let partitionCount = report.topics.reduce(0) { $0 + $1.partitions.count }
+        let states = report.states
+        moves = states.filter { $0.state.move != nil }.map { Move(partition: $0.place, state: $0.state) }
+        let voterCount = report.quorum?.voters.count ?? report.contacts.first?.voters.count ?? 0
+        let verdict =
+            Finding.ofVoters(count: voterCount) == nil ? "all is well: " : "works, but no voter may fail: "
         summary =
-            "\(counted(report.cluster.brokers.count, "broker")), "
-            + "\(counted(report.quorum?.voters.count ?? 0, "voter")), "
-            + "\(counted(report.topics.count, "topic")) with "
-            + counted(partitionCount, "partition")
+            "\(problems.isEmpty ? verdict : "")\(counted(report.cluster.brokers.count, "broker")), "
+            + "\(counted(voterCount, "voter")), \(counted(report.topics.count, "topic")) with "
+            + counted(states.count, "partition")
     }
 
-    private mutating func add(_ isSevere: Bool, _ text: String) {
-        problems.append(Problem(isSevere: isSevere, text: text))
-    }
-
-    private mutating func add(_ finding: Finding) {
-        if finding.severity == .advice {
-            advice.append(Advice(text: finding.text, command: finding.remedy))
-        } else {
-            add(finding.severity == .broken, "\(finding.text); \(finding.remedy)")
-        }
-    }
-
-    private static func text(_ problem: QuorumProblem) -> String {
-        switch problem {
-        case .noLeader: "the metadata quorum has no leader"
-        case .silentVoter(let id): "voter \(id) does not follow the metadata"
-        case .otherDisk(let id):
-            "voter \(id) has a new disk, or two nodes have its ID; replace no other disk until it votes again"
-        case .noMajority: "the metadata quorum has no majority: nothing about the cluster can change"
-        case .bareMajority: "after the loss of another voter the metadata quorum has no majority"
-        }
-    }
-
-    private mutating func look(at directory: LogDirectoryDescription, reserve: Int64) {
-        let name = "log directory \(directory.path) of broker \(directory.broker)"
-        let problems = DirectoryProblem.all(
-            isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
-            totalByteCount: directory.totalByteCount, reserveByteCount: reserve,
-            lostRecordCount: directory.lostRecordCount,
-            trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) })
+    private func writeLines(_ output: Output) throws {
         for problem in problems {
-            switch problem {
-            case .lostRecords(let count):
-                add(
-                    problem.isSevere,
-                    "\(name) has lost \(counted(count, "record")), committed or possibly committed, that a "
-                        + "new leader lacked; the broker's log names the partitions")
-            case .offline:
-                add(problem.isSevere, "\(name) is offline: \(directory.fault.map { "\($0)" } ?? "")")
-            case .full(let free):
-                add(
-                    problem.isSevere,
-                    "\(name) is full and accepts no records: \(ByteCountText.format(free)) free"
-                        + (reserve > 0 ? ", \(ByteCountText.format(reserve)) reserved" : ""))
-            case .slow: add(problem.isSevere, "\(name) is slow: its disk stalls; check or replace the disk")
-            case .hanging:
-                add(problem.isSevere, "\(name) hangs: its disk does not answer; check or replace the disk")
-            case .nearlyFull: advice.append(Advice(text: "\(name) is nearly full", command: "dmq log-dirs"))
-            }
+            let label = summary == nil ? "unknown" : problem.severity == .broken ? "broken" : "at risk"
+            try output.line("\(label): \(problem.line)")
+            for detail in problem.details { try output.line("    \(detail)") }
         }
+        for advice in advice {
+            let caveat = advice.caveat.map { " (\($0))" } ?? ""
+            try output.line("advice: \(advice.text); run \(advice.command)\(caveat)")
+        }
+        for move in moves { try output.line("moving: \(move.partition) \(move.state.progress ?? "")") }
+        if let summary { try output.line(summary) }
     }
 
-    private mutating func look(at topic: TopicDescription, _ report: Report) {
-        for partition in topic.partitions {
-            let name = TopicPartition(topic: topic.name, partition: partition.partition)
-            let state = ReplicaState(
-                partition: partition, move: report.moves[name], replication: report.replication[name])
-            if state.move != nil { moves.append(Move(partition: name, state: state)) }
-            guard let problem = state.health.problem else { continue }
-            switch problem {
-            case .offline:
-                add(
-                    problem.isSevere,
-                    "\(name) has no leader; its replicas are on \(brokerList(partition.replicas))")
-            case .underMinimum, .underReplicated:
-                let missing = partition.replicas.filter {
-                    !partition.inSyncReplicas.contains($0) && !(state.move?.adding.contains($0) ?? false)
+    private func writeFields(_ json: inout JSONText) {
+        json.field("healthy", problems.isEmpty)
+        json.array("problems") { json in
+            for problem in problems {
+                json.object { json in
+                    json.field("severe", problem.severity == .broken)
+                    json.field("text", problem.line)
+                    json.field("cause", problem.text)
+                    json.field("remedy", problem.remedy)
+                    json.array("nodes") { json in for id in problem.nodes { json.value(id) } }
+                    json.array("details") { json in for detail in problem.details { json.value(detail) } }
                 }
-                add(
-                    problem.isSevere,
-                    "\(name) is not in sync on \(brokerList(missing))" + Self.consequence(state)
-                        + Self.lag(of: missing, state))
             }
         }
-    }
-
-    private static func consequence(_ state: ReplicaState) -> String {
-        if state.health.isUnderMinimum { return ", which min.insync.replicas asks for: acks=all is refused" }
-        return state.health.isAtMinimum ? "; after another failure acks=all is refused" : ""
-    }
-
-    private static func lag(of missing: [Int32], _ state: ReplicaState) -> String {
-        guard let count = state.missingRecordCount(on: missing), count > 0 else { return "" }
-        return " (\(counted(count, "record")) behind)"
+        json.array("advice") { json in
+            for advice in advice {
+                json.object { json in
+                    json.field("text", advice.text)
+                    json.field("command", advice.command)
+                }
+            }
+        }
+        json.array("moves") { json in
+            for move in moves {
+                json.object { json in
+                    json.field("topic", move.partition.topic)
+                    json.field("partition", move.partition.partition)
+                    move.state.write(&json)
+                }
+            }
+        }
     }
 }
 
@@ -199,9 +154,16 @@ extension ClusterHealth.Report {
     init(_ client: Client, milliseconds: Int64) async throws {
         let step = max(milliseconds / 3, 1)
         let first = Admin(client).within(milliseconds: step)
-        async let leaderSearch = try? first.describeQuorum()
         cluster = try await first.describeCluster(includesFenced: true)
-        quorum = await leaderSearch
+        contacts = try await first.contacts(
+            at: cluster.brokers.map(\.endpoint), milliseconds: min(Admin.contactMilliseconds, step / 2 + 1))
+        if Finding.ofMajority(contacts) == nil {
+            do throws(ClientError) {
+                quorum = try await Admin(client).within(milliseconds: step).describeQuorum()
+            } catch {
+                if error.code == .clusterAuthorizationFailed { throw error }
+            }
+        }
         quorumTime = SystemClock().wallClockMilliseconds()
 
         var source = Admin(client)

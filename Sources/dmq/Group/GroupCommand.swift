@@ -41,11 +41,16 @@ enum GroupCommand {
                 ]),
             CommandDescription(
                 name: "describe",
-                summary: "Shows the members of groups, and their lag in records and in time.",
+                summary: "Shows the members of groups, and their lag in offsets and in time.",
                 options: [
                     CommandOption("members", short: "m", .flag, summary: "only members with their partitions")
                 ], arguments: CommandArguments("GROUP", count: 1...1000, "IDs of groups"),
-                examples: [CommandExample("dmq group describe readers", "offsets, lag and members")]),
+                examples: [CommandExample("dmq group describe readers", "offsets, lag and members")],
+                notes: [
+                    "Lag counts offsets up to the high watermark, as Kafka's tools do. The metric "
+                        + "dmq_consumer_lag_records counts readable records, so it is lower with "
+                        + "transactions or compaction."
+                ]),
             CommandDescription(
                 name: "reset-offsets",
                 summary:
@@ -65,6 +70,8 @@ enum GroupCommand {
                         "shift-by", .text, placeholder: "COUNT",
                         summary: "forward by this number of records, or back: --shift-by=-10"),
                     CommandOption("execute", .flag, summary: "change the offsets"),
+                    CommandOption(
+                        "dry-run", .flag, summary: "only show the new offsets, even with --execute"),
                 ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group"),
                 examples: [
                     CommandExample(
@@ -75,6 +82,7 @@ enum GroupCommand {
                 ], notes: ["Without --topic, all partitions with a committed offset are changed."]),
             CommandDescription(
                 name: "delete", summary: "Deletes groups without members, and their committed offsets.",
+                options: [DryRun.option],
                 arguments: CommandArguments("GROUP", count: 1...1000, "IDs of groups")),
             CommandDescription(
                 name: "delete-offsets",
@@ -82,7 +90,8 @@ enum GroupCommand {
                 options: [
                     CommandOption(
                         "topic", short: "t", .text, placeholder: "TOPIC[:PARTITION,...]", isRequired: true,
-                        repeats: true, summary: "all partitions of the topic, or these ones")
+                        repeats: true, summary: "all partitions of the topic, or these ones"),
+                    DryRun.option,
                 ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group")),
         ])
 
@@ -110,8 +119,12 @@ enum GroupCommand {
     ) async throws -> Bool {
         var isClean = true
         for id in command.arguments {
-            do throws(ClientError) {
-                try await admin.deleteGroup(id)
+            do {
+                if command.isDryRun {
+                    try await checkDeletion(id, admin)
+                } else {
+                    try await admin.deleteGroup(id)
+                }
             } catch {
                 Program.complain("\(error)")
                 isClean = false
@@ -120,13 +133,21 @@ enum GroupCommand {
             if command.flag("json") {
                 try output.json { json in
                     json.field("group", id)
-                    json.field("deleted", true)
+                    json.field("deleted", !command.isDryRun)
                 }
             } else {
-                try output.line("group \(id) deleted")
+                try output.line("group \(id) \(command.outcome("deleted"))")
             }
         }
         return isClean
+    }
+
+    private static func checkDeletion(_ id: String, _ admin: Admin) async throws {
+        let group = try await admin.describeGroup(id)
+        if group.state == "Dead" {
+            throw CommandFailure("there is no group \(id); dmq group list shows the groups")
+        }
+        if !group.members.isEmpty { throw CommandFailure("group \(id) has members; stop them first") }
     }
 
     private static func deleteOffsets(
@@ -139,21 +160,22 @@ enum GroupCommand {
         if chosen.isEmpty {
             throw CommandFailure("group \(group) has no committed offsets for \(choice)")
         }
-        let results = try await admin.deleteGroupOffsets(of: group, chosen)
+        let results = command.isDryRun ? [:] : try await admin.deleteGroupOffsets(of: group, chosen)
         var isClean = true
         for partition in chosen {
-            switch results[partition] {
+            switch command.isDryRun ? .success(()) : results[partition] {
             case .success:
                 if command.flag("json") {
                     try output.json { json in
                         json.field("group", group)
                         json.field("topic", partition.topic)
                         json.field("partition", partition.partition)
-                        json.field("deleted", true)
+                        json.field("deleted", !command.isDryRun)
                     }
                 } else {
                     try output.line(
-                        "\(partition): offset \(stored[partition].map { "\($0.offset)" } ?? "") deleted")
+                        "\(partition): offset \(stored[partition].map { "\($0.offset)" } ?? "") "
+                            + command.outcome("deleted"))
                 }
             case .failure(let error):
                 Program.complain("\(error)")

@@ -172,7 +172,7 @@ struct GroupReport {
         let count = counted(group.members.count, "member")
         let assignor = group.assignor.isEmpty ? "" : "  assignor \(group.assignor)"
         let epochs = group.epochs.map { "  epoch \($0.group), assigned \($0.assignment)" } ?? ""
-        let kept = "coordinator \(group.coordinator)"
+        let kept = "coordinator \(group.coordinator)" + (lines.isEmpty ? "" : "  lag in offsets")
         try output.line("group \(group.id)  \(group.state)  \(count)\(assignor)\(epochs)  \(kept)")
         if command.flag("members") { return try members(group) }
         if lines.isEmpty { return }

@@ -78,7 +78,7 @@ struct OffsetReset {
         var unavailable = Unavailable()
         let found = try await ExistingPartitions(all, admin)
         let changes = try await changes(found.existing, from: stored, &unavailable)
-        let executes = command.flag("execute")
+        let executes = command.flag("execute") && !command.isDryRun
         var results: [TopicPartition: Result<Void, ClientError>] = [:]
         if executes && !changes.isEmpty {
             let offsets = changes.map { ($0.partition, GroupOffset(offset: $0.to)) }

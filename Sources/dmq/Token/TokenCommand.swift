@@ -56,7 +56,10 @@ enum TokenCommand {
                 ], arguments: id),
             CommandDescription(
                 name: "expire", summary: "Ends a token. Connections that use it end with it.",
-                options: [CommandOption("for", .duration, summary: "how long it remains valid [not at all]")],
+                options: [
+                    CommandOption("for", .duration, summary: "how long it remains valid [not at all]"),
+                    DryRun.option,
+                ],
                 arguments: id),
         ])
 
@@ -97,6 +100,9 @@ enum TokenCommand {
         let id = command.arguments.first ?? ""
         guard let token = try await admin.delegationTokens().first(where: { $0.id == id }) else {
             throw CommandFailure("there is no token \(id); dmq token list shows those that you may see")
+        }
+        if !renews, command.isDryRun {
+            return try output.line("token \(id) of \(token.owner) would be expired")
         }
         let span = milliseconds(command, "for")
         let end =

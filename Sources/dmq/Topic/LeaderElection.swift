@@ -8,6 +8,7 @@ import RecordFormat
 enum LeaderElection {
     /// - Returns: whether all elections that were needed were successful.
     static func run(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool {
+        if command.isDryRun { return try await preview(command, admin, output) }
         var partitions: [TopicPartition]?
         if !command.arguments.isEmpty {
             let topics = try await admin.describeTopics(command.arguments)
@@ -44,5 +45,32 @@ enum LeaderElection {
             )
         }
         return isClean
+    }
+
+    /// Lists the partitions that need an election. The controller chooses their leaders.
+    private static func preview(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws
+        -> Bool
+    {
+        let topics = try await admin.describeTopics(command.arguments.isEmpty ? nil : command.arguments)
+        var count = 0
+        for (name, topic) in topics.sorted(by: { $0.key < $1.key }) {
+            for partition in try topic.get().partitions
+            where command.flag("unclean")
+                ? partition.leader == nil : partition.leader != partition.replicas.first
+            {
+                count += 1
+                if command.flag("json") {
+                    try output.json { json in
+                        json.field("topic", name)
+                        json.field("partition", partition.partition)
+                        json.field("elected", false)
+                    }
+                } else {
+                    try output.line("\(name)-\(partition.partition)")
+                }
+            }
+        }
+        if !command.flag("json") { try output.line("\(counted(count, "partition")) would have an election") }
+        return true
     }
 }

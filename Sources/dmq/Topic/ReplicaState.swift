@@ -56,11 +56,6 @@ struct ReplicaState {
         return follower.lagMilliseconds.map { "\(records), \($0 / 1000) s" } ?? records
     }
 
-    /// How many records the slowest of some brokers lacks; nil if that is not known.
-    func missingRecordCount(on brokers: [Int32]) -> Int64? {
-        followers.filter { brokers.contains($0.broker) }.compactMap(\.missingRecordCount).max()
-    }
-
     /// How far the replicas are that a reassignment adds; nil without a reassignment.
     var progress: String? {
         guard let move else { return nil }

@@ -27,6 +27,9 @@ enum TopicCommand {
         }
     }
 
+    /// Here `--config` is a setting of the topic, as in `kafka-topics.sh`.
+    static let propertiesHint = "dmq topic reads client properties with --command-config FILE"
+
     static let names = CommandArguments("TOPIC", count: 1...10_000, "names of topics")
     private static let setting = CommandOption(
         "config", short: "c", .text, placeholder: "KEY=VALUE", repeats: true,
@@ -90,7 +93,8 @@ enum TopicCommand {
                 options: [
                     CommandOption(
                         "unclean", .flag,
-                        summary: "elect any replica if none is in sync; records that it is missing are lost")
+                        summary: "elect any replica if none is in sync; records that it is missing are lost"),
+                    DryRun.option,
                 ], arguments: CommandArguments("TOPIC", count: 0...10_000, "names of topics; none for all"),
                 examples: [CommandExample("dmq topic elect-leaders", "after brokers were restarted")]),
             TopicDeletion.description,
@@ -214,7 +218,8 @@ enum Setting {
         _ text: String, option: String = "--config", example: String = "retention.ms=60000"
     ) throws(CommandLineError) -> (name: String, value: String) {
         guard let sign = text.firstIndex(of: "="), sign > text.startIndex else {
-            throw .badValue(option: option, value: text, reason: "write KEY=VALUE, as in \(example)")
+            let hint = option == "--config" ? "; \(TopicCommand.propertiesHint)" : ""
+            throw .badValue(option: option, value: text, reason: "write KEY=VALUE, as in \(example)\(hint)")
         }
         return (String(text[..<sign]), String(text[text.index(after: sign)...]))
     }

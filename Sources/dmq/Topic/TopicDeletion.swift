@@ -7,13 +7,16 @@ enum TopicDeletion {
         name: "delete", summary: "Deletes topics with all their records.",
         options: [
             CommandOption("if-exists", .flag, summary: "a missing topic is not an error"),
-            InternalTopics.force,
+            DryRun.option, InternalTopics.force,
         ], arguments: TopicCommand.names)
 
     /// - Returns: whether all topics were deleted.
     static func run(_ command: ParsedCommand, _ admin: Admin, _ output: Output) async throws -> Bool {
         try await InternalTopics.check(command.arguments, command, admin)
-        let results = try await admin.deleteTopics(command.arguments)
+        let results =
+            command.isDryRun
+            ? try await admin.describeTopics(command.arguments).mapValues { $0.map { _ in } }
+            : try await admin.deleteTopics(command.arguments).mapValues { $0.map { _ in } }
         var isClean = true
         for name in command.arguments {
             switch results[name] {
@@ -21,10 +24,10 @@ enum TopicDeletion {
                 if command.flag("json") {
                     try output.json {
                         $0.field("topic", name)
-                        $0.field("deleted", true)
+                        $0.field("deleted", !command.isDryRun)
                     }
                 } else {
-                    try output.line("topic \(name) deleted")
+                    try output.line("topic \(name) \(command.outcome("deleted"))")
                 }
             case .failure(let error):
                 if error.code == .unknownTopicOrPartition && command.flag("if-exists") { continue }

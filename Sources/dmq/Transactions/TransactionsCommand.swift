@@ -72,6 +72,7 @@ enum TransactionsCommand {
                     CommandOption(
                         "coordinator-epoch", .integer(0...Int(Int32.max)), placeholder: "EPOCH",
                         default: "0", summary: "the epoch of the coordinator, with --producer-id"),
+                    DryRun.option,
                 ],
                 examples: [
                     CommandExample(
@@ -172,18 +173,22 @@ enum TransactionsCommand {
                 option: "--start-offset", value: "",
                 reason: "say where the transaction begins, or --producer-id and --producer-epoch")
         }
-        try await admin.abortTransaction(
-            of: producer, epoch: epoch, coordinatorEpoch: coordinatorEpoch, on: partition)
+        if !command.isDryRun {
+            try await admin.abortTransaction(
+                of: producer, epoch: epoch, coordinatorEpoch: coordinatorEpoch, on: partition)
+        }
         if command.flag("json") {
             try output.json { json in
                 json.field("topic", partition.topic)
                 json.field("partition", partition.partition)
                 json.field("producerId", producer.rawValue)
                 json.field("producerEpoch", epoch.rawValue)
-                json.field("aborted", true)
+                json.field("aborted", !command.isDryRun)
             }
         } else {
-            try output.line("transaction of producer \(producer) epoch \(epoch) on \(partition) aborted")
+            try output.line(
+                "transaction of producer \(producer) epoch \(epoch) on \(partition) "
+                    + command.outcome("aborted"))
         }
         return true
     }

@@ -26,10 +26,10 @@ enum UserCommand {
                 try await set(known.sorted { $0.rawValue < $1.rawValue }, name, command, admin)
                 try output.line("password of user \(name) changed")
             case .remove:
-                for mechanism in try await user(name, admin).credentials.keys {
+                for mechanism in try await user(name, admin).credentials.keys where !command.isDryRun {
                     try await admin.removeCredential(of: name, mechanism)
                 }
-                try output.line("user \(name) removed")
+                try output.line("user \(name) \(command.outcome("removed"))")
             case .list: try await list(admin, output, asJSON: command.flag("json"))
             }
             try output.flush()
@@ -64,7 +64,7 @@ enum UserCommand {
                 options: [PasswordInput.option, iterations], arguments: name),
             CommandDescription(
                 name: "remove", summary: "Removes a user. Connections that it has open go on.",
-                arguments: name),
+                options: [DryRun.option], arguments: name),
         ])
 
     private static func mechanisms(_ command: ParsedCommand) -> [ScramMechanism] {

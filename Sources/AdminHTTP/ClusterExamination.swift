@@ -1,0 +1,180 @@
+internal import Base
+internal import Broker
+internal import ClusterRules
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Settings
+
+/// Collects the facts for a `Diagnosis` from this node and the nodes that it reaches.
+struct ClusterExamination {
+    let cluster: DescribeClusterResponse
+    let quorum: RaftEndpoints.Quorum
+    let directories: [Directory]
+    /// The nodes that do not answer this one.
+    let unreachable: [Int32]
+    let diagnosis: Diagnosis
+
+    init(_ call: Call) throws(RequestRefusal) {
+        let contacts = try Self.contacts(call)
+        unreachable = contacts.first?.unreachable ?? []
+        (quorum, cluster) = (try RaftEndpoints.quorum(call), try ClusterEndpoints.describe(call))
+        guard let survey = try call.node().replicaSurvey() else { throw .stopping }
+        let registered = cluster.brokers.map(\.brokerID)
+        var facts = ClusterFacts(brokers: registered, survey: survey)
+        facts.setQuorum(
+            leader: quorum.leaderID < 0 ? nil : quorum.leaderID,
+            voters: quorum.currentVoters.map { ($0.replicaID, $0.lastFetchTimestamp) },
+            observers: quorum.observers.map { ($0.replicaID, $0.lastFetchTimestamp) }, now: call.timestamp)
+        facts.contacts = contacts
+        facts.fenced = Set(cluster.brokers.filter(\.isFenced).map(\.brokerID))
+        let found = try Self.directories(call, except: unreachable)
+        directories = found.0
+        for id in found.missing + unreachable where registered.contains(id) && !facts.fenced.contains(id) {
+            facts.silent.updateValue(nil, forKey: id)
+        }
+        facts.directories = directories.flatMap { directory in
+            directory.problems.map {
+                Finding.ofDirectory(directory.result.logDir, broker: directory.broker, $0)
+            }
+        }
+        if let status = try Self.balance(call, leader: quorum.leaderID, registered) {
+            facts.standings = status.brokers.filter { registered.contains($0.brokerID) }.compactMap {
+                Finding.ofBroker(
+                    $0.brokerID, state: $0.state, detail: $0.detail, replicaCount: Int($0.replicaCount))
+            }
+            facts.blockers = status.blockers.compactMap {
+                Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
+            }
+        }
+        let visible = try call.describable(topics: survey.topics)
+        diagnosis = Diagnosis(facts) { visible.contains($0) }
+    }
+
+    // MARK: Contacts
+
+    private static var contactRequest: DescribeClusterRequest {
+        var request = DescribeClusterRequest()
+        request.unknownTaggedFields = [ContactQuestionField.make()]
+        return request
+    }
+
+    private static func contact(in response: DescribeClusterResponse) -> NodeContact? {
+        NodeContactField.numbers(in: response.unknownTaggedFields).flatMap { NodeContact(numbers: $0) }
+    }
+
+    /// The nodes that this one reaches.
+    /// - Throws: if the caller may not describe the cluster, in the words of `dmq cluster health`.
+    static func ownContact(_ call: Call) throws(RequestRefusal) -> NodeContact {
+        let response = try call.ask(contactRequest, version: 0)
+        if response.errorCode == .clusterAuthorizationFailed {
+            let denial = Finding.ofDenial(response.errorMessage ?? response.errorCode.message)
+            throw RequestRefusal(403, response.errorCode.name.lowercased(), denial.message, hint: denial.hint)
+        }
+        guard let contact = contact(in: response) else { throw .stopping }
+        return contact
+    }
+
+    /// This node's contact first. Empty without a sign of trouble: the console asks every few seconds.
+    private static func contacts(_ call: Call) throws(RequestRefusal) -> [NodeContact] {
+        guard let status = try call.node().controllerStatus() else { throw .stopping }
+        if status.leaderID >= 0,
+            status.fencedBrokerCount + status.demotedBrokerCount + status.silentPeerCount == 0,
+            let quorum = try? RaftEndpoints.quorum(call),
+            !quorum.currentVoters.contains(where: { RaftEndpoints.isSilent($0, in: quorum, call) })
+        {
+            return []
+        }
+        let own = try ownContact(call)
+        let asked = own.peers.filter { $0.value == .answered }.keys.sorted().prefix(NodeContact.reporterLimit)
+        // A broker whose own requests are dropped is fenced, and only it can tell why.
+        let others = try call.node().askOthers(version: 0, includesFenced: true) {
+            asked.contains($0) ? contactRequest : nil
+        }
+        return [own] + (others?.answers ?? []).compactMap { contact(in: $0.response) }
+    }
+
+    // MARK: Disks and the balancer
+
+    struct Directory {
+        let broker: Int32
+        let result: DescribeLogDirsResponse.DescribeLogDirsResult
+        let reserveByteCount: Int64
+
+        var isOffline: Bool { result.errorCode != .none }
+        var trouble: DiskTrouble? { result.troubleCode.flatMap { DiskTrouble(rawValue: $0) } }
+
+        var problems: [DirectoryProblem] {
+            DirectoryProblem.all(
+                isOffline: isOffline, freeByteCount: result.usableBytes, totalByteCount: result.totalBytes,
+                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount, trouble: trouble)
+        }
+    }
+
+    /// - Returns: the directories of all brokers, and the brokers that have not described theirs.
+    private static func directories(_ call: Call, except unreachable: [Int32]) throws(RequestRefusal) -> (
+        [Directory], missing: [Int32]
+    ) {
+        let request = DescribeLogDirsRequest(topics: [])
+        let response = try call.ask(request, version: 4)
+        try RequestRefusal.check(response.errorCode, subject: "the cluster")
+        let own = try call.node().configuration
+        let others = try call.askOthers(version: 4) { unreachable.contains($0) ? nil : request }
+        var reserves = try reserves(of: others.answers.map(\.broker), call)
+        reserves[own.nodeID] = own.settings[BrokerSettings.diskReserveBytes]
+        let responses = others.answers.map { ($0.broker, $0.response) } + [(own.nodeID, response)]
+        let directories = responses.sorted { $0.0 < $1.0 }.flatMap { broker, response in
+            response.results.map {
+                Directory(broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0)
+            }
+        }
+        return (directories, others.missing)
+    }
+
+    /// `dmq.disk.reserve.bytes` of other brokers. A broker describes only its own settings.
+    private static func reserves(of brokers: [Int32], _ call: Call) throws(RequestRefusal) -> [Int32: Int64] {
+        if brokers.isEmpty { return [:] }
+        let name = BrokerSettings.diskReserveBytes.descriptor.name
+        let others = try call.askOthers(version: 4) { broker -> DescribeConfigsRequest? in
+            guard brokers.contains(broker) else { return nil }
+            return DescribeConfigsRequest(resources: [
+                .init(
+                    resourceType: SettingEndpoints.brokerType, resourceName: "\(broker)",
+                    configurationKeys: [name])
+            ])
+        }
+        var reserves: [Int32: Int64] = [:]
+        for (broker, response) in others.answers {
+            let value = response.results.first?.configs.first?.value
+            reserves[broker] = value.flatMap { Int64($0) }
+        }
+        return reserves
+    }
+
+    /// Nil without a controller that has a balancer. Another broker is asked directly: a forwarded request
+    /// would be repeated for seconds if the controller runs an earlier release.
+    private static func balance(
+        _ call: Call, leader: Int32, _ registered: [Int32]
+    ) throws(RequestRefusal) -> BalanceResponse? {
+        if leader < 0 { return nil }
+        let request = BalanceRequest(maxMoves: 0)
+        let own = try call.node().configuration.nodeID
+        if leader == own || !registered.contains(leader) { return try? BalanceEndpoints.ask(request, call) }
+        let others = try call.askOthers(version: 0) { broker -> BalanceRequest? in
+            broker == leader ? request : nil
+        }
+        return others.answers.first?.response
+    }
+}
+
+/// Findings as the sentences of the REST interface.
+extension Finding {
+    var message: String { Self.sentence(text) }
+    var hint: String { severity == .advice ? "Run \(remedy)." : Self.sentence(remedy) }
+
+    /// Names of commands, topics and users keep their spelling.
+    private static func sentence(_ text: String) -> String {
+        let first = text.prefix { $0 != " " }
+        let isWord = first != "dmq" && first.allSatisfy(\.isLetter)
+        return (isWord ? text.prefix(1).uppercased() + text.dropFirst() : text) + "."
+    }
+}

@@ -1,0 +1,47 @@
+internal import Base
+
+/// What the command line or the REST interface has learned about a cluster. `Diagnosis` interprets it.
+public struct ClusterFacts: Sendable {
+    /// A member of the quorum with the time of its last fetch, as in `QuorumProblem.all`.
+    public typealias Member = (id: Int32, lastFetch: Int64?)
+
+    public var fenced: Set<Int32> = []
+    /// Brokers that are not fenced but have not answered the caller, with the error if it is known.
+    public var silent: [Int32: String?] = [:]
+    /// Empty with Kafka and earlier releases.
+    public var contacts: [NodeContact] = []
+    /// The results of `Finding.ofDirectory`.
+    public var directories: [Finding] = []
+    /// The results of `Finding.ofBroker`.
+    public var standings: [Finding] = []
+    /// The results of `Finding.ofBlocker`.
+    public var blockers: [Finding] = []
+
+    let brokers: Set<Int32>
+    let survey: ReplicaSurvey
+    private(set) var quorumProblems = [QuorumProblem.noLeader]
+    private(set) var voterCount = 0
+    /// The nodes that evidently run and reach the leader.
+    private(set) var following: Set<Int32> = []
+
+    /// Shorter than the time-out of a probe, so that a fetch before the probe began proves nothing.
+    private static let freshFetchMilliseconds: Int64 = 900
+
+    /// - Parameter brokers: all that are registered.
+    public init(brokers: [Int32], survey: ReplicaSurvey) {
+        self.brokers = Set(brokers)
+        self.survey = survey
+    }
+
+    /// Sets the quorum, which must have been described after `contacts` were collected.
+    public mutating func setQuorum(leader: Int32?, voters: [Member], observers: [Member], now: Int64) {
+        quorumProblems = QuorumProblem.all(leader: leader, voters: voters, observers: observers, now: now)
+        voterCount = voters.count
+        guard let leader else { return }
+        // The caller's clock may differ from the leader's by more than the limit.
+        let members = voters + observers
+        let latest = members.compactMap { $0.lastFetch }.max() ?? 0
+        let oldest = max(latest.subtractingSaturated(Self.freshFetchMilliseconds), 0)
+        following = Set(members.filter { $0.id == leader || $0.lastFetch ?? -1 > oldest }.map { $0.id })
+    }
+}

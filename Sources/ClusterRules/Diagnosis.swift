@@ -1,0 +1,224 @@
+internal import Base
+internal import RecordFormat
+
+/// Finds the causes of a cluster's problems, for `dmq cluster health` and the console's overview.
+///
+/// Evidence is taken from the most specific to the least. What concerns a node that has a cause already
+/// becomes a detail of that cause, and can raise its severity.
+public struct Diagnosis: Sendable {
+    /// One for each cause, the worst first.
+    public private(set) var problems: [Finding] = []
+    /// Risks of a cluster that works.
+    public private(set) var advice: [Finding] = []
+    private let facts: ClusterFacts
+
+    /// Partitions that one detail names.
+    private static let namedCount = 3
+
+    /// - Parameter isVisible: whether the reader may know of a topic. Other partitions are only counted.
+    public init(_ facts: ClusterFacts, isVisible: (String) -> Bool = { _ in true }) {
+        self.facts = facts
+        examineQuorum()
+        examineProcesses()
+        for finding in facts.directories { addCause(finding) }
+        examineNetwork()
+        examineBrokers()
+        examineVoters()
+        examinePartitions(isVisible)
+        for finding in facts.blockers { addCause(finding) }
+        if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
+        problems = problems.filter { $0.severity == .broken } + problems.filter { $0.severity != .broken }
+    }
+
+    private mutating func addCause(_ finding: Finding) {
+        if finding.severity == .advice { advice.append(finding) } else { problems.append(finding) }
+    }
+
+    private func cause(of nodes: [Int32]) -> Int? {
+        problems.firstIndex { $0.nodes.contains(where: nodes.contains) }
+    }
+
+    /// Adds a finding to the cause of its nodes; without one it is a cause itself.
+    private mutating func addEffect(_ finding: Finding, keepsRemedy: Bool = false) {
+        guard let index = cause(of: finding.nodes) else { return addCause(finding) }
+        problems[index].details.append(keepsRemedy ? finding.line : finding.text)
+        if finding.severity == .broken { problems[index].severity = .broken }
+    }
+
+    // MARK: The quorum
+
+    private mutating func examineQuorum() {
+        let silent = facts.quorumProblems.compactMap(\.silentVoterID)
+        if let finding = Finding.ofMajority(facts.contacts) {
+            addCause(finding)
+        } else if facts.quorumProblems.contains(.noMajority) {
+            addCause(
+                Finding(
+                    .broken, .quorum,
+                    "no majority of voters: the leader hears nothing from \(idList("voter", silent))",
+                    remedy: "start \(idList("voter", silent)), or repair the network", nodes: silent))
+        }
+        for case .otherDisk(let id) in facts.quorumProblems {
+            addCause(
+                Finding(
+                    .atRisk, .quorum, "voter \(id) has a new disk, or two nodes have its ID",
+                    remedy: "replace no other disk until it votes again; if that takes long, read its log",
+                    nodes: [id]))
+        }
+    }
+
+    private mutating func examineVoters() {
+        let silent = facts.quorumProblems.compactMap(\.silentVoterID)
+        for id in silent {
+            addEffect(
+                Finding(
+                    .atRisk, .quorum, "voter \(id) does not follow the metadata",
+                    remedy: "start it, or look at its log", nodes: [id]))
+        }
+        if facts.quorumProblems.contains(.bareMajority) {
+            addEffect(
+                Finding(
+                    .atRisk, .quorum, "after the loss of another voter the metadata quorum has no majority",
+                    remedy: "stop no other voter until all vote again", nodes: silent))
+        }
+        if facts.quorumProblems.contains(.noLeader) {
+            addEffect(
+                Finding(
+                    .broken, .quorum, "the metadata quorum has no leader",
+                    remedy: "start a majority of the voters; if they run, read their logs",
+                    nodes: facts.contacts.flatMap { $0.unreachable.filter($0.voters.contains) }))
+        }
+    }
+
+    // MARK: Processes and the network
+
+    /// One late probe is no problem: silence counts only if the cluster has noticed something too.
+    private func isSuspect(_ id: Int32) -> Bool {
+        facts.fenced.contains(id) || facts.silent.keys.contains(id)
+            || facts.standings.contains { $0.nodes.contains(id) }
+            || facts.quorumProblems.contains { $0 == .noLeader || $0 == .silentVoter(id) }
+    }
+
+    private func absence(of id: Int32) -> String {
+        (facts.brokers.contains(id) ? "broker \(id) " : "voter \(id) ")
+            + (facts.fenced.contains(id) ? "is offline" : "does not respond")
+    }
+
+    private func restartRemedy(_ id: Int32) -> String {
+        "start it, or look at its log; if it is gone for good, run "
+            + (facts.brokers.contains(id)
+                ? "dmq broker replace \(id) NEW" : "dmq cluster remove-controller \(id)")
+    }
+
+    /// Finds the nodes that answer no other node.
+    private mutating func examineProcesses() {
+        for id in Set(facts.contacts.flatMap(\.unreachable)).sorted() where cause(of: [id]) == nil {
+            let reaches = facts.contacts.compactMap { $0.peers[id] }
+            let hasReported = facts.contacts.contains { $0.node == id }
+            guard isSuspect(id), !reaches.contains(.answered) else { continue }
+            let subject: Finding.Subject = facts.brokers.contains(id) ? .broker : .quorum
+            if reaches.contains(.refused), !hasReported {
+                addCause(
+                    Finding(
+                        .atRisk, subject, "\(absence(of: id)): its process does not run",
+                        remedy: restartRemedy(id), nodes: [id]))
+            } else if !facts.following.contains(id) {
+                var finding = Finding(
+                    .atRisk, subject,
+                    "\(absence(of: id)): it answers no other node, so it is cut off, paused, or blocked by "
+                        + "its disk",
+                    remedy: "check its machine and its network, and its log for a disk that hangs",
+                    nodes: [id])
+                if hasReported { finding.details = ["it answers this client, so the network is at fault"] }
+                addCause(finding)
+            }
+        }
+    }
+
+    /// Finds broken links between nodes that run.
+    private mutating func examineNetwork() {
+        var links: [(senders: [Int32], receivers: [Int32])] = []
+        for contact in facts.contacts.sorted(by: { $0.node < $1.node }) {
+            let receivers = contact.unreachable.filter {
+                cause(of: [contact.node, $0]) == nil && (isSuspect($0) || isSuspect(contact.node))
+            }
+            if let index = links.firstIndex(where: { $0.receivers == receivers }) {
+                links[index].senders.append(contact.node)
+            } else if !receivers.isEmpty {
+                links.append(([contact.node], receivers))
+            }
+        }
+        if links.isEmpty { return }
+        let texts = links.map { "\(idList("node", $0.senders)) cannot reach \(idList("node", $0.receivers))" }
+        addCause(
+            Finding(
+                .atRisk, .broker, "the network is cut: " + texts.joined(separator: ", and "),
+                remedy: "check routes, firewalls and advertised.listeners between these nodes",
+                nodes: Set(links.flatMap { $0.senders + $0.receivers }).sorted()))
+    }
+
+    private mutating func examineBrokers() {
+        for id in facts.fenced.sorted()
+        where !problems.contains(where: { $0.text.hasPrefix(absence(of: id)) }) {
+            let runs = facts.contacts.contains { $0.peers[id] == .answered }
+            addEffect(
+                Finding(
+                    .atRisk, .broker, absence(of: id) + (runs ? ": it runs, but is fenced" : ""),
+                    remedy: runs ? "wait if it is starting; otherwise look at its log" : restartRemedy(id),
+                    nodes: [id]))
+        }
+        for (id, error) in facts.silent.sorted(by: { $0.key < $1.key }) where cause(of: [id]) == nil {
+            addCause(
+                Finding(
+                    .atRisk, .broker, absence(of: id) + (error.map { ": \($0)" } ?? ""),
+                    remedy: "look at its log, its network and its advertised.listeners", nodes: [id]))
+        }
+        // The remedy for a lost broker differs from that of its cause.
+        for finding in facts.standings {
+            addEffect(finding, keepsRemedy: finding.nodes.contains(where: facts.fenced.contains))
+        }
+    }
+
+    // MARK: Partitions
+
+    private mutating func examinePartitions(_ isVisible: (String) -> Bool) {
+        for finding in facts.survey.findings(isVisible: isVisible) { addEffect(finding, keepsRemedy: true) }
+        let hidden = facts.survey.leaderless.filter { !isVisible($0.partition.topic) }
+        if !hidden.isEmpty {
+            addEffect(
+                Finding(
+                    .broken, .partitions, "no leader for \(Self.list(hidden.map(\.partition), isVisible))",
+                    remedy: "run dmq cluster health as a user with Describe on all topics",
+                    nodes: Set(hidden.flatMap(\.cause.faultyBrokers)).sorted()))
+        }
+        for (shortage, partitions) in facts.survey.shortages.sorted(by: { $0.key < $1.key }) {
+            let consequence =
+                switch shortage.margin {
+                case .underMinimum: ", which min.insync.replicas asks for: acks=all is refused"
+                case .atMinimum: "; after another failure acks=all is refused"
+                case .aboveMinimum: ""
+                }
+            addEffect(
+                Finding(
+                    shortage.margin == .underMinimum ? .broken : .atRisk, .partitions,
+                    "\(Self.list(partitions, isVisible)) \(partitions.count == 1 ? "is" : "are") not in sync "
+                        + "on broker \(shortage.broker)\(consequence)",
+                    remedy: "wait until it has caught up; dmq topic describe shows how far it is",
+                    nodes: [shortage.broker]))
+        }
+    }
+
+    /// Users' topics come first: the many partitions of internal topics would take all places.
+    private static func list(_ partitions: [TopicPartition], _ isVisible: (String) -> Bool) -> String {
+        let visible = partitions.filter { isVisible($0.topic) }
+        if visible.isEmpty { return partitions.count == 1 ? "1 partition" : "\(partitions.count) partitions" }
+        let ordered =
+            visible.filter { !$0.topic.hasPrefix("__") } + visible.filter { $0.topic.hasPrefix("__") }
+        return shortList(
+            ordered + partitions.filter { !isVisible($0.topic) }, limit: min(namedCount, visible.count))
+    }
+}
+
+extension QuorumProblem {
+    fileprivate var silentVoterID: Int32? { if case .silentVoter(let id) = self { id } else { nil } }
+}

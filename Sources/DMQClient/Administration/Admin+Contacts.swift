@@ -1,0 +1,52 @@
+internal import Base
+internal import KafkaProtocol
+package import NodeLinks
+
+extension Admin {
+    /// The addresses of the brokers in the client's metadata, without a request.
+    package func knownBrokers() async -> [NodeAddress] {
+        let found: [NodeAddress]? = try? await client.perform { core, completion in
+            completion(.success(core.metadata.brokers.sorted { $0.key < $1.key }.map(\.value)))
+        }
+        return found ?? []
+    }
+
+    /// Asks brokers once which nodes they reach. Each gets a new connection: fenced brokers are not in the
+    /// metadata, and existing connections may be waiting for the controller.
+    /// - Parameter isEnough: whether the other brokers are not waited for after this answer.
+    /// - Returns: the values of `NodeContactField`, which Kafka and earlier releases do not send.
+    /// - Throws: if the user may not describe the cluster.
+    package func describeContacts(
+        at addresses: [NodeAddress], milliseconds: Int64,
+        until isEnough: @escaping @Sendable ([Int64]) -> Bool
+    ) async throws(ClientError) -> [[Int64]] {
+        if addresses.isEmpty { return [] }
+        return try await client.perform { core, completion in
+            var request = DescribeClusterRequest()
+            request.unknownTaggedFields = [ContactQuestionField.make()]
+            let links = addresses.map { core.makeConnection($0, nodeID: nil) }
+            var found: [[Int64]] = []
+            var openCount = links.count
+            for link in links {
+                core.send(request, to: link, milliseconds: milliseconds) { result in
+                    if openCount == 0 { return }
+                    openCount -= 1
+                    var refusal: ClientError?
+                    if case .success(let answer) = result {
+                        let body = answer.body
+                        refusal = Self.failure(
+                            .describeCluster, answer.node, "the cluster", body.errorCode, body.errorMessage)
+                        if let numbers = NodeContactField.numbers(in: body.unknownTaggedFields) {
+                            found.append(numbers)
+                            if isEnough(numbers) { openCount = 0 }
+                        }
+                    }
+                    if refusal != nil { openCount = 0 }
+                    if openCount > 0 { return }
+                    for link in links { link.close() }
+                    if let refusal { completion(.failure(refusal)) } else { completion(.success(found)) }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+"""`dmq cluster health` and the console's overview name the cause of each fault, and agree."""
+
+import json
+import re
+
+import pytest
+
+from scripts.ports import reserve
+from test_operation import Cluster, free_port, http, wait_for
+
+SILENT = "broker {node} (is offline|does not respond): it answers no other node, so it is cut off, paused, or"
+STOPPED = ("broker {node} is offline: its process does not run", "start it")
+DISK = "log directory .* of broker {node} "
+CUT = "the network is cut: "
+
+# By the arguments of dmq chaos: the cause, and a part of the remedy.
+FAULTS = {
+    "kill {node}": STOPPED,
+    "kill-leader": STOPPED,
+    "pause {node}": (SILENT, "check its machine"),
+    "partition {node}": (SILENT, "its network"),
+    "partition {node} {peer}": (CUT + "(?=.*node {node} cannot reach node {peer}).*, and ", "firewalls"),
+    "cut {node}": (CUT + "node {node} cannot reach nodes {others}$", "firewalls"),
+    "cut {node} {peer}": (CUT + "node {node} cannot reach node {peer}$", "firewalls"),
+    "cut {node} --incoming": (CUT + "nodes {others} cannot reach node {node}$", "firewalls"),
+    "slow-disk {node}": (DISK + "is slow", "replace the disk"),
+    "stall-disk {node}": (DISK + "is slow", "replace the disk"),
+    "hang-disk {node}": (DISK + "hangs", "replace the disk"),
+    # A node whose lanes are all blocked cannot name its disk.
+    "hang-disk {node} --writes": (f"{DISK}hangs|{SILENT} blocked by its disk", "disk"),
+    "fill-disk {node}": (DISK + "is full", "free some space"),
+}
+QUICK = ("cut {node}",)
+
+
+def agreed_problem(system, address):
+    """The top of the overview if the first line of health has the same words."""
+    health = system.run(system.dmq, "cluster", "health", "-b", address)
+    overview = http(address, "/api/v1/overview")[1]
+    print(overview.get("problems", overview))
+    for top in overview.get("problems", [])[:1]:
+        label = "broken" if top["severity"] == "ERROR" else "at risk"
+        line = f"{label}: {top['message'][:-1]}; {top['hint'][:-1]}"
+        if health.status == 1 and health.output.splitlines()[0].lower() == line.lower():
+            return top
+    return None
+
+
+def start_local_cluster(system, directory):
+    """Runs dmq up with a topic that gets records, since only a disk in use can be slow."""
+    port = free_port()
+    while not (reserve(port + 1) and reserve(port + 2)):
+        port = free_port()
+    up, log = system.start("up", system.dmq, "up", 3, "--dir", directory, "--port", port, "--restart", "1h")
+    wait_for("the cluster", lambda: "a cluster of 3" in log.read_text())
+    addresses = {node: f"127.0.0.1:{port + node - 1}" for node in (1, 2, 3)}
+    create = ["topic", "create", "events", "-p", 6, "-r", 3, "--if-not-exists", "-b", addresses[1]]
+    wait_for("the topic", lambda: system.run(system.dmq, *create).status == 0)
+    load = 'while echo x; do sleep 0.2; done | "$0" produce events --timeout 10m -b "$1"'
+    system.start("load", "sh", "-c", load, system.dmq, ",".join(addresses.values()))
+    wait_for("health", lambda: system.run(system.dmq, "cluster", "health", "-b", addresses[1]).status == 0)
+    return up, addresses
+
+
+def test_every_fault_of_chaos_has_a_case(system):
+    usage = system.run(system.dmq, "chaos", "--help").output
+    assert set(re.findall(r"^  ([a-z][a-z-]+)  ", usage, re.M)) == {fault.split()[0] for fault in FAULTS}
+
+
+@pytest.mark.seconds(20)
+@pytest.mark.parametrize(
+    "fault", [pytest.param(one, marks=[] if one in QUICK else [pytest.mark.release]) for one in FAULTS]
+)
+def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
+    directory = system.new_path("cluster")
+    up, addresses = start_local_cluster(system, directory)
+    leader = wait_for("a leader", lambda: max(http(addresses[1], "/api/v1/raft/status")[1]["leaderId"], 0))
+    node = leader % 3 + 1 if fault == "kill {node}" else leader
+    peer, witness = sorted(set(addresses) - {node})
+    names = {"node": node, "peer": peer, "others": f"{peer}, {witness}"}
+    length = [] if fault.startswith("kill") else ["--for", "1h"]
+    words = fault.format(**names).split()
+    chaos, log = system.start("chaos", system.dmq, "chaos", *words, *length, "--dir", directory)
+    if fault == "kill-leader":
+        names["node"] = node = int(wait_for("the kill", lambda: re.search(r"\d", log.read_text()))[0])
+        witness = node % 3 + 1
+    cause, remedy = FAULTS[fault]
+
+    def is_named():
+        top = agreed_problem(system, addresses[witness])
+        return top and re.match(cause.format(**names), top["message"][:-1].lower()) and top
+
+    try:
+        top = wait_for("the cause", is_named)
+        assert remedy in top["hint"].lower()
+        assert node in top["nodes"]
+    finally:
+        for process in (chaos, up):
+            process.terminate()
+            process.wait(120)
+
+
+def voter_states(cluster):
+    return {one["nodeId"]: one["state"] for one in cluster.http(1, "/api/v1/raft/status")[1]["voters"]}
+
+
+@pytest.mark.seconds(20)
+def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
+    cluster = Cluster(system)
+    wait_for("three brokers", lambda: "all is well: 3 brokers" in cluster.health())
+    cluster.dmq("topic", "create", "events", "-p", "20", "-r", "3")
+    assert "would vote no more" in cluster.dmq("cluster", "remove-controller", "3", "--dry-run")
+    cluster.stop(3)
+    wait_for("the voter's state", lambda: voter_states(cluster)[3] == "UNREACHABLE")
+    wait_for("one cause, three consequences, the summary", lambda: len(cluster.health().splitlines()) == 5)
+    top = wait_for("agreement", lambda: agreed_problem(system, cluster.addresses[1]))
+    assert top["message"] == "Broker 3 is offline: its process does not run."
+    assert "and 17 more are not in sync on broker 3" in top["details"][-1]
+    problem = json.loads(cluster.dmq("cluster", "health", "--json", status=1))["problems"][0]
+    assert (problem["nodes"], problem["details"]) == ([3], top["details"])
+    partition = cluster.http(1, "/api/v1/storage/replication/status")[1]["partitions"][0]
+    states = {one["state"]: one["broker"] for one in partition["replicaStates"]}
+    assert (sorted(states), states["OFFLINE"]) == (["IN_SYNC", "LEADER", "OFFLINE"], 3)
+    assert "events-" in cluster.dmq("topic", "elect-leaders", "--dry-run")
+
+    cluster.stop(2, kills=True)
+    wait_for(
+        "no leader", lambda: voter_states(cluster) == {1: "UNATTACHED", 2: "UNREACHABLE", 3: "UNREACHABLE"}
+    )
+    cause = "no majority of voters: voters 2, 3 are not running, and 2 of 3 are needed"
+    top = wait_for("agreement", lambda: agreed_problem(system, cluster.addresses[1]))
+    assert top["message"].lower() == cause + "."
+    assert cluster.http(1, "/api/v1/overview")[1]["unreachableNodes"] == [2, 3]
+    for words in ("cluster info", "cluster quorum", "topic create later", "topic alter events -p 30"):
+        said = cluster.dmq(*words.split(), "--timeout", "2s", status=1)
+        assert cause in said
+        assert "controller\n" not in said
+
+
+@pytest.mark.seconds(3)
+def test_stalled_groups_are_one_entry_for_each_reason_and_lag_has_its_unit(system):
+    broker = system.broker({"offsets.topic.num.partitions": "1"})
+
+    def dmq(*words):
+        return system.run(system.dmq, *words, "-b", broker.address).output
+
+    dmq("topic", "create", "events", "-p", 2)
+    for partition in (0, 1):
+        system.run(
+            "sh",
+            "-c",
+            f'echo x | "$0" produce events --partition {partition} -b {broker.address}',
+            system.dmq,
+        )
+    for group in "ab":
+        dmq("group", "reset-offsets", group, "-t", "events", "--to-earliest", "--execute")
+    (stall,) = http(broker.address, "/api/v1/lag?patienceMs=0")[1]["stalls"]
+    assert stall["message"] == "Groups a, b are stalled in 4 partitions: no member is running."
+    assert (stall["groupIds"], stall["lag"]) == (["a", "b"], 4)
+    assert "lag in offsets" in dmq("group", "describe", "a")
