@@ -309,6 +309,9 @@ enum MetadataHandler {
             return context.respond(response, pausing: 0)
         }
         if let response = HistoryService.response(to: request, context) { return context.respond(response) }
+        if ContactQuestionField.isPresent(in: request.unknownTaggedFields) {
+            return ContactSurvey.answer(request, context)
+        }
         if request.endpointType == controllerEndpoints { return describeControllers(request, context) }
         guard request.endpointType == brokerEndpoints else {
             let error = ErrorCode.unsupportedEndpointType
