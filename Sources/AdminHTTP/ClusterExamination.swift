@@ -77,7 +77,7 @@ struct ClusterExamination {
     /// This node's contact first. Empty without a sign of trouble: the console asks every few seconds.
     private static func contacts(_ call: Call) throws(RequestRefusal) -> [NodeContact] {
         guard let status = try call.node().controllerStatus() else { throw .stopping }
-        if status.leaderID >= 0,
+        if status.leaderID >= 0, !status.isOutOfTouch,
             status.fencedBrokerCount + status.demotedBrokerCount + status.silentPeerCount == 0,
             let quorum = try? RaftEndpoints.quorum(call),
             !quorum.currentVoters.contains(where: { RaftEndpoints.isSilent($0, in: quorum, call) })

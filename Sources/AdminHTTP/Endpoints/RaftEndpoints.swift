@@ -46,13 +46,17 @@ enum RaftEndpoints {
     typealias Quorum = DescribeQuorumResponse.PartitionData
 
     static func quorum(_ call: Call) throws(RequestRefusal) -> Quorum {
+        guard let own = try call.node().controllerStatus() else { throw .stopping }
         // Without a leader, which is when operators most need this, the node reports its local view.
-        if let own = try call.node().controllerStatus(), own.leaderID < 0 {
+        let localView = Quorum(
+            leaderID: -1, leaderEpoch: LeaderEpoch(own.epoch), highWatermark: Offset(own.committedOffset),
+            currentVoters: own.voterIDs.map { .init(replicaID: $0, logEndOffset: Offset(-1)) })
+        if own.leaderID < 0 {
             try call.checkMayDescribeCluster()
-            return Quorum(
-                leaderID: -1, leaderEpoch: LeaderEpoch(own.epoch), highWatermark: Offset(own.committedOffset),
-                currentVoters: own.voterIDs.map { .init(replicaID: $0, logEndOffset: Offset(-1)) })
+            return localView
         }
+        // A voter without a majority may still name its last leader, and the request would wait for seconds.
+        if own.isOutOfTouch, try ClusterExamination.ownContact(call).lacksMajority { return localView }
         let response = try call.ask(
             DescribeQuorumRequest(topics: [
                 DescribeQuorumRequest.TopicData(
@@ -63,6 +67,7 @@ enum RaftEndpoints {
         guard let partition = response.topics.first?.partitions.first else {
             throw RequestRefusal(.notController, nil, subject: "the quorum")
         }
+        if partition.errorCode == .notLeaderOrFollower { return localView }
         try RequestRefusal.check(partition.errorCode, partition.errorMessage, subject: "the quorum")
         return partition
     }

@@ -38,6 +38,8 @@ public struct ControllerStatus: Sendable {
     public let ownFaultCount: Int
     /// Whether this node's broker has stepped down as a leader, because it is cut off.
     public let isCutOff: Bool
+    /// Whether the heartbeats of this node's broker get no answer.
+    public let isOutOfTouch: Bool
     /// The active brokers that do not answer this node.
     public let silentPeerCount: Int
     public let topicCount: Int
@@ -66,7 +68,8 @@ extension ControllerHost {
             failure: controller.failure, brokerCount: image.brokers.count,
             fencedBrokerCount: image.brokers.sorted.count(where: \.isFenced),
             demotedBrokerCount: demoted.count, ownFaultCount: Int(faultCount ?? 0),
-            isCutOff: core.peerView.isCutOff, silentPeerCount: core.peerView.silentPeers.count,
+            isCutOff: core.peerView.isCutOff, isOutOfTouch: core.peerView.isOutOfTouch,
+            silentPeerCount: core.peerView.silentPeers.count,
             topicCount: image.topics.count,
             partitionCount: image.topics.partitionCount, features: image.features,
             balancer: balancer?.status(moveLimit: 0), balancerCounts: balancerCounts)
