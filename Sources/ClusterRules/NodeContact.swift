@@ -58,7 +58,7 @@ public struct NodeContact: Sendable, Equatable {
     /// The nodes that have not answered, sorted.
     public var unreachable: [Int32] { peers.filter { $0.value != .answered }.keys.sorted() }
 
-    /// A leader that is there shows that silent voters still reach it; otherwise it would have resigned.
+    /// A leader that answers shows that silent voters still reach it; otherwise it would have resigned.
     var missingVoters: [Int32] {
         let hasLeader = leader.map { $0 == node || peers[$0] == .answered } ?? false
         return voters.filter { peers[$0] == .refused || peers[$0] == .silent && !hasLeader }

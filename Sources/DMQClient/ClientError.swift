@@ -183,7 +183,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     }
 
     /// Why the broker has refused the request; nil for other errors.
-    package var refusalReason: String? {
+    public var refusalReason: String? {
         guard case .refused(_, let api, let subject, let code, let message) = self else { return nil }
         if let message, !message.isEmpty, message != code.message { return Self.trimmed(message) }
         return MissingPermission.text(api, code, subject: subject) ?? Self.trimmed(code.message)

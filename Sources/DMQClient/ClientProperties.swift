@@ -85,7 +85,7 @@ public struct ClientProperties: Sendable {
     public var clientID: String? { text("client.id") }
 
     /// The user that logs in with a password; nil with a token of either kind.
-    package var userName: String? {
+    public var userName: String? {
         let jaas = text("sasl.jaas.config").flatMap { try? JAASConfiguration(parsing: $0) }
         return jaas?.usesDelegationToken == true ? nil : text("sasl.username") ?? jaas?.login?.user
     }

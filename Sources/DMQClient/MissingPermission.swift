@@ -3,9 +3,9 @@ internal import NodeLinks
 internal import Security
 
 /// Names the permission that a denied request needs. Most responses have only an error code.
-package enum MissingPermission {
+public enum MissingPermission {
     /// The user for descriptions of errors. An error does not know its client, so the command line sets this.
-    package static let user = TaskLocal<String>(wrappedValue: "the user")
+    public static let user = TaskLocal<String>(wrappedValue: "the user")
 
     /// Nil if the code is no denial.
     /// - Parameter subject: of `ClientError.refused`.

@@ -1,4 +1,4 @@
 /// The words for a denied request, which brokers send and the client uses where a response has no message.
-package func denialText(user: String, operation: String, resource: String) -> String {
+public func denialText(user: String, operation: String, resource: String) -> String {
     "\(user) lacks the permission \(operation) on \(resource)"
 }

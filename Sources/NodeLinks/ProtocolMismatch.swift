@@ -3,7 +3,7 @@ internal import Transport
 
 /// Signs that client and listener use different protocols. A listener only closes such a connection, as an
 /// ending process or a proxy does too, so the link keeps trying and the raw values are worded as hints.
-package enum ProtocolMismatch: String, CaseIterable {
+public enum ProtocolMismatch: String, CaseIterable {
     case needsTLS = "the listener may require TLS: set security.protocol=SSL or SASL_SSL"
     case lacksTLS = "the listener may not use TLS: set security.protocol=PLAINTEXT or SASL_PLAINTEXT"
     case needsLogin = "the listener may require a login: set security.protocol=SASL_PLAINTEXT and a user"
@@ -31,7 +31,7 @@ package enum ProtocolMismatch: String, CaseIterable {
     }
 
     /// Whether the reason of a `LinkError` ends with one of the hints.
-    package static func isNamed(in reason: String) -> Bool {
+    public static func isNamed(in reason: String) -> Bool {
         allCases.contains { reason.hasSuffix($0.rawValue) }
     }
 }

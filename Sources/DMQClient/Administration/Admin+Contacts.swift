@@ -1,10 +1,10 @@
 internal import Base
 internal import KafkaProtocol
-package import NodeLinks
+public import NodeLinks
 
 extension Admin {
     /// The addresses of the brokers in the client's metadata, without a request.
-    package func knownBrokers() async -> [NodeAddress] {
+    public func knownBrokers() async -> [NodeAddress] {
         let found: [NodeAddress]? = try? await client.perform { core, completion in
             completion(.success(core.metadata.brokers.sorted { $0.key < $1.key }.map(\.value)))
         }
@@ -16,7 +16,7 @@ extension Admin {
     /// - Parameter isEnough: whether the other brokers are not waited for after this answer.
     /// - Returns: the values of `NodeContactField`, which Kafka and earlier releases do not send.
     /// - Throws: if the user may not describe the cluster.
-    package func describeContacts(
+    public func describeContacts(
         at addresses: [NodeAddress], milliseconds: Int64,
         until isEnough: @escaping @Sendable ([Int64]) -> Bool
     ) async throws(ClientError) -> [[Int64]] {
