@@ -1,6 +1,8 @@
+internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 internal import Security
+internal import Transport
 
 /// InitProducerId: an identity for an idempotent producer (KIP-98), or for a transactional one.
 enum ProducerIDHandler {
@@ -43,6 +45,12 @@ enum ProducerIDHandler {
             // Clients of these versions know the older name of the same.
             if context.version < 4 && response.errorCode == .producerFenced {
                 response.errorCode = .invalidProducerEpoch
+            }
+            // The REST interface sends this request only to abort a transaction, and passes it on to the
+            // coordinator under the principal of its node.
+            let accepted: [ErrorCode] = [.none, .concurrentTransactions, .notCoordinator]
+            if context.connection.isWithinProcess, accepted.contains(response.errorCode) {
+                context.noteChange(.write, .transactionalID, name, [LogField("transaction", "abort")])
             }
             context.noteTransaction(name, response.errorCode)
             context.respond(response)
