@@ -158,4 +158,7 @@ extension ErrorCode {
     @inlinable public static var streamsInvalidTopologyEpoch: ErrorCode { ErrorCode(131) }
     @inlinable public static var streamsTopologyFenced: ErrorCode { ErrorCode(132) }
     @inlinable public static var shareSessionLimitReached: ErrorCode { ErrorCode(133) }
+    @inlinable public static var groupDeletionFailed: ErrorCode { ErrorCode(134) }
+    @inlinable public static var streamsTopologyDescriptionUpdateFailed: ErrorCode { ErrorCode(135) }
+    @inlinable public static var controllerIDNotRegistered: ErrorCode { ErrorCode(136) }
 }

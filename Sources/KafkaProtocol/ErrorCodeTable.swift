@@ -345,5 +345,12 @@ enum ErrorCodeTable {
         retriable(
             .shareSessionLimitReached, "SHARE_SESSION_LIMIT_REACHED",
             "The broker has as many share sessions as it may have."),
+        entry(.groupDeletionFailed, "GROUP_DELETION_FAILED", "The group could not be deleted."),
+        entry(
+            .streamsTopologyDescriptionUpdateFailed, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED",
+            "The description of the streams topology could not be updated."),
+        entry(
+            .controllerIDNotRegistered, "CONTROLLER_ID_NOT_REGISTERED",
+            "No controller is registered with this ID."),
     ]
 }

@@ -257,7 +257,8 @@ public final class NodeLink: RPCChannelDelegate {
 
     /// Asks for the supported versions once the connection is established.
     public func channelConnected(_ channel: RPCChannel) {
-        if channel === self.channel { negotiate(version: APIVersionsRequest.versions.upperBound) }
+        // Version 5 adds only what `NodeIdentity` does, and would cost a round trip with older brokers.
+        if channel === self.channel { negotiate(version: 4) }
     }
 
     /// Sends ApiVersions. A broker that does not support this version of the request responds in version 0

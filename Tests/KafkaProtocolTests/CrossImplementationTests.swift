@@ -42,6 +42,9 @@ struct CrossImplementationTests {
         "SnapshotFooterRecord", "SnapshotHeaderRecord", "VotersRecord",
     ]
 
+    /// Kafka 4.4 added a version to these, which kio lacks. SystemTests/test_protocol.py has their bytes.
+    private static let newerThanKio = ["ApiVersions", "DeleteGroups", "TxnOffsetCommit"]
+
     /// Asked once: tests run side by side.
     private static let known = Result { try SendableListing(value: askedListing()) }
 
@@ -66,10 +69,11 @@ struct CrossImplementationTests {
             for version in versions.keys.compactMap({ Int16($0) }) {
                 #expect(ours.versions.contains(version), "\(name) version \(version) is missing")
             }
-            #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound)
+            let lead: Int16 = Self.newerThanKio.contains { name.hasPrefix($0) } ? 1 : 0
+            #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound - lead)
         }
-        let own: [APIKey] = [.coordinate, .balance, .reportLoad]
-        for request in MessageCatalog.requests where !own.contains(request.apiKey) {
+        let lacking: [APIKey] = [.coordinate, .balance, .reportLoad, .unregisterController]
+        for request in MessageCatalog.requests where !lacking.contains(request.apiKey) {
             #expect(list["\(request.name)"] != nil, "\(request.name)")
         }
     }
@@ -186,7 +190,10 @@ struct CrossImplementationTests {
             let (code, name) = (try #require(entry[0] as? Int), try #require(entry[1] as? String))
             return "\(code) \(name) \(try #require(entry[2] as? Bool))"
         }
-        let ours = ErrorCode.known.map { "\($0.rawValue) \($0.name) \($0.isRetriable)" }
+        // kio lacks the codes of Kafka 4.4.
+        let ours = ErrorCode.known.prefix { $0 != .groupDeletionFailed }.map {
+            "\($0.rawValue) \($0.name) \($0.isRetriable)"
+        }
         #expect(
             ours
                 == theirs.sorted {

@@ -19,7 +19,7 @@ struct ErrorCodeTests {
     @Test("the table has all codes in order, each with a sentence of its own")
     func table() {
         let codes = ErrorCode.known
-        #expect(codes.map(\.rawValue) == Array(-1...133))
+        #expect(codes.map(\.rawValue) == Array(-1...136))
         #expect(Set(codes.map(\.name)).count == codes.count)
         #expect(Set(codes.map(\.message)).count == codes.count)
         for code in codes { #expect(code.message.hasSuffix("."), "\(code)") }

@@ -119,7 +119,7 @@ struct FrameTests {
         #expect {
             try versions.decode(APIVersionsRequest.self, from: newer.span.bytes)
         } throws: {
-            ($0 as? ProtocolError)?.reason == .unsupportedVersion(known: 0...4)
+            ($0 as? ProtocolError)?.reason == .unsupportedVersion(known: 0...5)
         }
     }
 }

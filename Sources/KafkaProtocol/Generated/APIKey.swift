@@ -93,6 +93,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case describeShareGroupOffsets = 90
     case alterShareGroupOffsets = 91
     case deleteShareGroupOffsets = 92
+    case unregisterController = 94
     case coordinate = 200
     case balance = 201
     case reportLoad = 202
@@ -197,7 +198,7 @@ extension APIKey {
         "AlterShareGroupOffsets",  // 91 AlterShareGroupOffsets
         "DeleteShareGroupOffsets",  // 92 DeleteShareGroupOffsets
         "",  // 93
-        "",  // 94
+        "UnregisterController",  // 94 UnregisterController
         "",  // 95
         "",  // 96
         "",  // 97
@@ -330,7 +331,7 @@ extension APIKey {
         0...6,  // 15 DescribeGroups
         0...5,  // 16 ListGroups
         0...1,  // 17 SaslHandshake
-        0...4,  // 18 ApiVersions
+        0...5,  // 18 ApiVersions
         0...7,  // 19 CreateTopics
         0...6,  // 20 DeleteTopics
         0...2,  // 21 DeleteRecords
@@ -340,7 +341,7 @@ extension APIKey {
         0...4,  // 25 AddOffsetsToTxn
         0...5,  // 26 EndTxn
         0...2,  // 27 WriteTxnMarkers
-        0...5,  // 28 TxnOffsetCommit
+        0...6,  // 28 TxnOffsetCommit
         0...3,  // 29 DescribeAcls
         0...3,  // 30 CreateAcls
         0...3,  // 31 DeleteAcls
@@ -354,7 +355,7 @@ extension APIKey {
         0...2,  // 39 RenewDelegationToken
         0...2,  // 40 ExpireDelegationToken
         0...3,  // 41 DescribeDelegationToken
-        0...2,  // 42 DeleteGroups
+        0...3,  // 42 DeleteGroups
         0...2,  // 43 ElectLeaders
         0...1,  // 44 IncrementalAlterConfigs
         0...1,  // 45 AlterPartitionReassignments
@@ -406,7 +407,7 @@ extension APIKey {
         0...0,  // 91 AlterShareGroupOffsets
         0...0,  // 92 DeleteShareGroupOffsets
         0...0,  // 93
-        0...0,  // 94
+        0...0,  // 94 UnregisterController
         0...0,  // 95
         0...0,  // 96
         0...0,  // 97
@@ -615,7 +616,7 @@ extension APIKey {
         0,  // 91 AlterShareGroupOffsets
         0,  // 92 DeleteShareGroupOffsets
         Int16.max,  // 93
-        Int16.max,  // 94
+        0,  // 94 UnregisterController
         Int16.max,  // 95
         Int16.max,  // 96
         Int16.max,  // 97

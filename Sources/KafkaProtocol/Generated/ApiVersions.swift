@@ -4,10 +4,10 @@
 
 /// Tells which APIs a broker serves, in which versions, and which features the cluster has.
 ///
-/// Request of the API ApiVersions, versions 0-4, flexible from 3.
+/// Request of the API ApiVersions, versions 0-5, flexible from 3.
 public struct APIVersionsRequest: RequestMessage {
     public static let name: StaticString = "ApiVersionsRequest"
-    public static let versions: ClosedRange<Int16> = 0...4
+    public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
     public static let apiKey = APIKey.apiVersions
     /// What answers it.
@@ -20,15 +20,25 @@ public struct APIVersionsRequest: RequestMessage {
     /// In versions 3+, left out where a version lacks it.
     public var clientSoftwareVersion: String
 
+    /// In versions 5+, may be null, left out where a version lacks it.
+    public var clusterID: String?
+
+    /// In versions 5+, left out where a version lacks it.
+    public var nodeID: Int32
+
     /// Tagged fields that this code does not know, by rising tags.
     public var unknownTaggedFields: [UnknownTaggedField] = []
 
     public init(
         clientSoftwareName: String = "",
-        clientSoftwareVersion: String = ""
+        clientSoftwareVersion: String = "",
+        clusterID: String? = nil,
+        nodeID: Int32 = -1
     ) {
         self.clientSoftwareName = clientSoftwareName
         self.clientSoftwareVersion = clientSoftwareVersion
+        self.clusterID = clusterID
+        self.nodeID = nodeID
     }
 
     @_optimize(none)
@@ -37,6 +47,8 @@ public struct APIVersionsRequest: RequestMessage {
         let version = reader.version
         if version >= 3 { clientSoftwareName = try reader.string("clientSoftwareName") }
         if version >= 3 { clientSoftwareVersion = try reader.string("clientSoftwareVersion") }
+        if version == 5 { clusterID = try reader.optionalString("clusterID", mayBeNull: true) }
+        if version == 5 { nodeID = try reader.int32("nodeID") }
         if !reader.isFlexible { return }
         unknownTaggedFields = try reader.taggedFields()
     }
@@ -46,6 +58,8 @@ public struct APIVersionsRequest: RequestMessage {
         let version = writer.version
         if version >= 3 { try writer.string(clientSoftwareName, "clientSoftwareName") }
         if version >= 3 { try writer.string(clientSoftwareVersion, "clientSoftwareVersion") }
+        if version == 5 { try writer.optionalString(clusterID, "clusterID", mayBeNull: true) }
+        if version == 5 { writer.int32(nodeID) }
         if !writer.isFlexible {
             return try writer.refuseTaggedFields(unknownTaggedFields)
         }
@@ -55,10 +69,10 @@ public struct APIVersionsRequest: RequestMessage {
 
 /// Tells which APIs a broker serves, in which versions, and which features the cluster has.
 ///
-/// Response of the API ApiVersions, versions 0-4, flexible from 3.
+/// Response of the API ApiVersions, versions 0-5, flexible from 3.
 public struct APIVersionsResponse: ResponseMessage {
     public static let name: StaticString = "ApiVersionsResponse"
-    public static let versions: ClosedRange<Int16> = 0...4
+    public static let versions: ClosedRange<Int16> = 0...5
     public static let firstFlexibleVersion: Int16 = 3
     public static let apiKey = APIKey.apiVersions
     public static let minimumByteCount = 6

@@ -4,10 +4,10 @@
 
 /// Deletes groups with their offsets.
 ///
-/// Request of the API DeleteGroups, versions 0-2, flexible from 2.
+/// Request of the API DeleteGroups, versions 0-3, flexible from 2.
 public struct DeleteGroupsRequest: RequestMessage {
     public static let name: StaticString = "DeleteGroupsRequest"
-    public static let versions: ClosedRange<Int16> = 0...2
+    public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
     public static let apiKey = APIKey.deleteGroups
     /// What answers it.
@@ -46,10 +46,10 @@ public struct DeleteGroupsRequest: RequestMessage {
 
 /// Deletes groups with their offsets.
 ///
-/// Response of the API DeleteGroups, versions 0-2, flexible from 2.
+/// Response of the API DeleteGroups, versions 0-3, flexible from 2.
 public struct DeleteGroupsResponse: ResponseMessage {
     public static let name: StaticString = "DeleteGroupsResponse"
-    public static let versions: ClosedRange<Int16> = 0...2
+    public static let versions: ClosedRange<Int16> = 0...3
     public static let firstFlexibleVersion: Int16 = 2
     public static let apiKey = APIKey.deleteGroups
     public static let minimumByteCount = 6
@@ -108,30 +108,39 @@ public struct DeleteGroupsResponse: ResponseMessage {
         /// In all versions.
         public var errorCode: ErrorCode
 
+        /// In versions 3+, may be null, left out where a version lacks it.
+        public var errorMessage: String?
+
         /// Tagged fields that this code does not know, by rising tags.
         public var unknownTaggedFields: [UnknownTaggedField] = []
 
         public init(
             groupID: String = "",
-            errorCode: ErrorCode = ErrorCode(0)
+            errorCode: ErrorCode = ErrorCode(0),
+            errorMessage: String? = nil
         ) {
             self.groupID = groupID
             self.errorCode = errorCode
+            self.errorMessage = errorMessage
         }
 
         @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
+            let version = reader.version
             groupID = try reader.string("groupID")
             errorCode = ErrorCode(try reader.int16("errorCode"))
+            if version == 3 { errorMessage = try reader.optionalString("errorMessage", mayBeNull: true) }
             if !reader.isFlexible { return }
             unknownTaggedFields = try reader.taggedFields()
         }
 
         @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
+            let version = writer.version
             try writer.string(groupID, "groupID")
             writer.int16(errorCode.rawValue)
+            if version == 3 { try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true) }
             if !writer.isFlexible {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
             }

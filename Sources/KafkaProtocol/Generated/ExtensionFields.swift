@@ -99,6 +99,22 @@ public enum ComputedPlacementField {
     }
 }
 
+/// In `DescribeClusterRequest`: Asks which other nodes this one reaches. Needs Describe on the cluster. The
+/// response lists no brokers.
+public enum ContactQuestionField {
+    public static let tag: UInt32 = 10012
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `PartitionChangeRecord`: Replaces the crashed replicas of the partition. Without the field they stay.
 /// In `PartitionRecord`: The replicas that have crashed, with their log ends. Without the field there are
 /// none.
@@ -256,6 +272,22 @@ public enum MetadataOffsetField {
     /// Nil without the field.
     public static func read(_ fields: [UnknownTaggedField]) -> Offset? {
         fields.number(tag: tag).map { Offset($0) }
+    }
+}
+
+/// In `DescribeClusterResponse`: If the request asked for it: the voters, and the nodes that this one
+/// reaches, see `NodeContact`.
+public enum NodeContactField {
+    public static let tag: UInt32 = 10012
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
     }
 }
 

@@ -5,10 +5,10 @@ public import RecordFormat
 
 /// Stores offsets of a consumer group as part of a transaction.
 ///
-/// Request of the API TxnOffsetCommit, versions 0-5, flexible from 3.
+/// Request of the API TxnOffsetCommit, versions 0-6, flexible from 3.
 public struct TxnOffsetCommitRequest: RequestMessage {
     public static let name: StaticString = "TxnOffsetCommitRequest"
-    public static let versions: ClosedRange<Int16> = 0...5
+    public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
     public static let apiKey = APIKey.txnOffsetCommit
     /// What answers it.
@@ -125,8 +125,11 @@ public struct TxnOffsetCommitRequest: RequestMessage {
     public struct TxnOffsetCommitRequestTopic: WireStructure {
         public static let minimumByteCount = 3
 
-        /// A topic's name. In all versions.
+        /// A topic's name. In versions 0-5, left out where a version lacks it.
         public var name: String
+
+        /// In versions 6+, left out where a version lacks it.
+        public var topicID: TopicID
 
         /// In all versions.
         public var partitions: [TxnOffsetCommitRequestPartition]
@@ -136,16 +139,20 @@ public struct TxnOffsetCommitRequest: RequestMessage {
 
         public init(
             name: String = "",
+            topicID: TopicID = TopicID(.zero),
             partitions: [TxnOffsetCommitRequestPartition] = []
         ) {
             self.name = name
+            self.topicID = topicID
             self.partitions = partitions
         }
 
         @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
-            name = try reader.string("name")
+            let version = reader.version
+            if version <= 5 { name = try reader.string("name") }
+            if version == 6 { topicID = TopicID(try reader.uuid("topicID")) }
             partitions = try reader.structures("partitions")
             if !reader.isFlexible { return }
             unknownTaggedFields = try reader.taggedFields()
@@ -153,7 +160,9 @@ public struct TxnOffsetCommitRequest: RequestMessage {
 
         @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
-            try writer.string(name, "name")
+            let version = writer.version
+            if version <= 5 { try writer.string(name, "name") }
+            if version == 6 { writer.uuid(topicID.rawValue) }
             try writer.structures(partitions, "partitions")
             if !writer.isFlexible {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
@@ -164,6 +173,7 @@ public struct TxnOffsetCommitRequest: RequestMessage {
         @_optimize(none)
         public static func == (lhs: Self, rhs: Self) -> Bool {
             if lhs.name != rhs.name { return false }
+            if lhs.topicID != rhs.topicID { return false }
             if lhs.partitions != rhs.partitions { return false }
             if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
@@ -230,10 +240,10 @@ public struct TxnOffsetCommitRequest: RequestMessage {
 
 /// Stores offsets of a consumer group as part of a transaction.
 ///
-/// Response of the API TxnOffsetCommit, versions 0-5, flexible from 3.
+/// Response of the API TxnOffsetCommit, versions 0-6, flexible from 3.
 public struct TxnOffsetCommitResponse: ResponseMessage {
     public static let name: StaticString = "TxnOffsetCommitResponse"
-    public static let versions: ClosedRange<Int16> = 0...5
+    public static let versions: ClosedRange<Int16> = 0...6
     public static let firstFlexibleVersion: Int16 = 3
     public static let apiKey = APIKey.txnOffsetCommit
     public static let minimumByteCount = 6
@@ -286,8 +296,11 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
     public struct TxnOffsetCommitResponseTopic: WireStructure {
         public static let minimumByteCount = 3
 
-        /// A topic's name. In all versions.
+        /// A topic's name. In versions 0-5, left out where a version lacks it.
         public var name: String
+
+        /// In versions 6+, left out where a version lacks it.
+        public var topicID: TopicID
 
         /// In all versions.
         public var partitions: [TxnOffsetCommitResponsePartition]
@@ -297,16 +310,20 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
 
         public init(
             name: String = "",
+            topicID: TopicID = TopicID(.zero),
             partitions: [TxnOffsetCommitResponsePartition] = []
         ) {
             self.name = name
+            self.topicID = topicID
             self.partitions = partitions
         }
 
         @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
-            name = try reader.string("name")
+            let version = reader.version
+            if version <= 5 { name = try reader.string("name") }
+            if version == 6 { topicID = TopicID(try reader.uuid("topicID")) }
             partitions = try reader.structures("partitions")
             if !reader.isFlexible { return }
             unknownTaggedFields = try reader.taggedFields()
@@ -314,7 +331,9 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
 
         @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
-            try writer.string(name, "name")
+            let version = writer.version
+            if version <= 5 { try writer.string(name, "name") }
+            if version == 6 { writer.uuid(topicID.rawValue) }
             try writer.structures(partitions, "partitions")
             if !writer.isFlexible {
                 return try writer.refuseTaggedFields(unknownTaggedFields)
@@ -325,6 +344,7 @@ public struct TxnOffsetCommitResponse: ResponseMessage {
         @_optimize(none)
         public static func == (lhs: Self, rhs: Self) -> Bool {
             if lhs.name != rhs.name { return false }
+            if lhs.topicID != rhs.topicID { return false }
             if lhs.partitions != rhs.partitions { return false }
             if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
