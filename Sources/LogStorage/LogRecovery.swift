@@ -422,13 +422,16 @@ struct LogRecovery {
 
     private mutating func recoverLeaderEpochs() throws {
         let path = LogLayout.path(place.path, LogLayout.leaderEpochCheckpoint)
+        var needsRebuild = true
         do throws(StateFileError) {
-            log.leaderEpochs = try LeaderEpochCache.read(path, fileSystem) ?? LeaderEpochCache()
+            let stored = try LeaderEpochCache.read(path, fileSystem)
+            log.leaderEpochs = stored ?? LeaderEpochCache()
+            needsRebuild = stored?.entries.isEmpty == true && log.logEndOffset > log.logStartOffset
         } catch {
             if case .io = error { throw error }
             logger.log(.warn, "leader epochs unreadable, rebuilt from the log", [LogField("reason", error)])
-            scannedEpochs = try epochsOfAllBatches()
         }
+        if needsRebuild { scannedEpochs = try epochsOfAllBatches() }
         // After a clean shutdown no records are lost, so keep an epoch that starts at the log end offset and
         // has no records yet.
         let isCut = log.leaderEpochs.truncateFromEnd(

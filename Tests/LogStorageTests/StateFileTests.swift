@@ -22,7 +22,7 @@ struct OffsetCheckpointTests {
     @Test(
         "what is not exactly an offset checkpoint is refused, naming the line",
         arguments: [
-            ("", 1), ("0", 1), ("1\n0\n", 1), ("x\n0\n", 1), ("-1\n0\n", 1), ("0 \n0\n", 1), (" 0\n0\n", 1),
+            ("0", 1), ("1\n0\n", 1), ("x\n0\n", 1), ("-1\n0\n", 1), ("0 \n0\n", 1), (" 0\n0\n", 1),
             ("0\r\n0\r\n", 1), ("99999999999999999999\n0\n", 1), ("0\n", 2), ("0\n0", 2), ("0\n-1\n", 2),
             ("0\n\n", 2), ("0\n2147483648\n", 2), ("0\n1\n", 3), ("0\n1\nt 0 5", 3), ("0\n1\nt 0 \n", 3),
             ("0\n1\nt 0\n", 3), ("0\n1\nt  0 5\n", 3), ("0\n1\nt 0 5 6\n", 3), ("0\n1\nt 0 -5\n", 3),
@@ -37,7 +37,7 @@ struct OffsetCheckpointTests {
         #expect(found == .some(line), "\(text.debugDescription)")
     }
 
-    @Test("every prefix of a good file is refused: a cut number does not pass for a whole one")
+    @Test("an empty file has no entries, and every other prefix of a good file is refused")
     func prefixes() throws {
         let checkpoint = OffsetCheckpoint([
             .init(TopicPartition(topic: "a-b", partition: 0), Offset(12_345)),
@@ -46,7 +46,8 @@ struct OffsetCheckpointTests {
         ])
         let bytes = checkpoint.encoded()
         #expect(try OffsetCheckpoint(parsing: bytes, path: "p") == checkpoint)
-        for count in 0..<bytes.count {
+        #expect(try OffsetCheckpoint(parsing: [], path: "p").entries.isEmpty)
+        for count in 1..<bytes.count {
             #expect(throws: StateFileError.self) {
                 _ = try OffsetCheckpoint(parsing: Array(bytes[..<count]), path: "p")
             }

@@ -38,6 +38,8 @@ struct CheckpointReader {
     mutating func readEntries(
         _ entry: (inout CheckpointReader) throws(StateFileError) -> Void
     ) throws(StateFileError) {
+        // Kafka creates its checkpoints as empty files, long before it first writes them.
+        if bytes.isEmpty { return }
         try beginLine("the version")
         let version = try integer("version", atMost: Int64(Int32.max))
         guard version == Self.version else { throw malformed("version \(version) is not known, only 0 is") }
