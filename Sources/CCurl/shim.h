@@ -108,12 +108,13 @@ static inline size_t dmq_web_receive(char *bytes, size_t size, size_t count, voi
 
 // Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to
 // `body`. `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
-// file with the certificates that are trusted instead of the system's, or NULL.
+// file with the certificates that are trusted instead of the system's, or NULL. If `authorities_pem` is not
+// NULL, it stands for the content of that file.
 // Redirections are answers like others: credentials go nowhere else.
 static inline CURLcode dmq_web_ask(
     const char *url, const char *lines, const void *content, long content_count, const char *authorities,
-    long connect_milliseconds, long total_milliseconds, unsigned char *body, size_t capacity,
-    struct dmq_web_answer *answer) {
+    const char *authorities_pem, long connect_milliseconds, long total_milliseconds, unsigned char *body,
+    size_t capacity, struct dmq_web_answer *answer) {
     // CURLOPT_POSTFIELDSIZE, CURLOPT_PROTOCOLS and CURLINFO_RETRY_AFTER.
     const int content_size = 60, protocols = 181, retry_after = 0x600039;
     // CURLPROTO_HTTP | CURLPROTO_HTTPS
@@ -148,6 +149,13 @@ static inline CURLcode dmq_web_ask(
     if (content != NULL) DMQ_SET(CURLOPT_POSTFIELDS, content);
     if (dmq_curl()->authorities != NULL) DMQ_SET(CURLOPT_CAINFO, dmq_curl()->authorities);
     if (authorities != NULL) DMQ_SET(CURLOPT_CAINFO, authorities);
+    if (authorities_pem != NULL) {
+        // CURLOPT_CAINFO_BLOB of libcurl 7.77, with a curl_blob that has the flag CURL_BLOB_COPY.
+        const int authorities_blob = 40309;
+        struct { const void *data; size_t count; unsigned flags; } blob = {
+            authorities_pem, strlen(authorities_pem), 1};
+        DMQ_SET(authorities_blob, &blob);
+    }
 #undef DMQ_SET
     // libcurl would trust the system's directory besides. Builds without such directories refuse the option.
     if (authorities != NULL) dmq_curl()->set(handle, CURLOPT_CAPATH, (const char *)NULL);

@@ -16,6 +16,8 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "old_pkcs12.h"
+
 // Makes a public key and frees the builder; NULL if the parameters are none of a key.
 static inline EVP_PKEY *dmq_make_key(const char *type, OSSL_PARAM_BLD *builder) {
     OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
@@ -148,3 +150,20 @@ static inline int dmq_write_key(BIO *target, EVP_PKEY *key) {
 }
 
 static inline long dmq_bio_text(BIO *memory, char **start) { return BIO_get_mem_data(memory, start); }
+
+// The end of a certificate's validity in seconds since the Unix epoch; 0 if it is not a valid time.
+static inline long dmq_x509_end_seconds(const X509 *certificate) {
+    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
+    int days = 0, seconds = 0;
+    if (epoch) ASN1_TIME_diff(&days, &seconds, epoch, X509_get0_notAfter(certificate));
+    ASN1_TIME_free(epoch);
+    return days * 86400L + seconds;
+}
+
+static inline X509 *dmq_decode_certificate(const unsigned char *bytes, long count) {
+    return d2i_X509(NULL, &bytes, count);
+}
+
+static inline EVP_PKEY *dmq_decode_private_key(const unsigned char *bytes, long count) {
+    return d2i_AutoPrivateKey(NULL, &bytes, count);
+}

@@ -9,6 +9,8 @@ public struct WebRequest: Sendable {
     public var content: [UInt8]?
     /// A PEM file with the certificates of authorities; nil: those of the system, else those of the archive.
     public var authorities: String?
+    /// The certificates of `authorities`, if that file has another format than PEM.
+    public var authoritiesPEM: String?
     var connectMilliseconds = 10_000
     public var totalMilliseconds = 10_000
 
@@ -35,6 +37,7 @@ public struct WebRequest: Sendable {
         var answer = dmq_web_answer()
         let code = dmq_web_ask(
             url, headers.map { $0 + "\0" }.joined(), content, content?.count ?? 0, authorities,
+            authoritiesPEM,
             connectMilliseconds, totalMilliseconds, &body, body.count, &answer)
         guard code == CURLE_OK else {
             let reason =

@@ -106,8 +106,12 @@ def truststore(program, directory):
     issuer = Issuer(directory)
     issuer.server.socket = context.wrap_socket(issuer.server.socket, server_side=True)
     issuer.url = issuer.url.replace("http:", "https:")
-    for store, expected in [(None, 200), (public / "ca.pem", 200), (other, 401)]:
-        option = f' ssl.truststore.location="{store}"' if store else ""
+    packed, unrelated = public / "ca.p12", private / "other.p12"
+    for source, target in [(public / "ca.pem", packed), (other, unrelated)]:
+        openssl("pkcs12", "-export", "-nokeys", "-in", source, "-passout", "pass:secret", "-out", target)
+    cases = [(None, 200), (public / "ca.pem", 200), (other, 401), (packed, 200), (unrelated, 401)]
+    for store, expected in cases:
+        option = f' ssl.truststore.location="{store}" ssl.truststore.password="secret"' if store else ""
         login = f"listener.name.clients.oauthbearer.sasl.jaas.config={MODULE}{option};"
         broker = start(program, directory, lambda broker, login=login: [*secured(issuer, broker), login])
         found = final_status(broker.bootstrap, issuer.token("alice"))

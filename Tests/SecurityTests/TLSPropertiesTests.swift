@@ -45,7 +45,7 @@ struct TLSPropertiesTests {
                 == "ssl.keystore.location: /nowhere.pem cannot be read: No such file or directory (errno 2)")
         #expect(
             try refusal(["ssl.keystore.location": "/proc/self/status", "ssl.keystore.type": "BCFKS"])
-                == "ssl.keystore.type: BCFKS is not PEM or PKCS12")
+                == "ssl.keystore.type: BCFKS is not JKS, PKCS12 or PEM")
         #expect(
             try refusal(["ssl.enabled.protocols": "TLSv1,SSLv3"])
                 == "ssl.enabled.protocols: none of TLSv1, SSLv3 is served; use TLSv1.2 or TLSv1.3")

@@ -99,11 +99,11 @@ struct TLSCredentialsTests {
         #expect(try TLSCredentials(store, keyPassword: "secret", needsKey: true).key != nil)
     }
 
-    @Test("a Java keystore is refused with the command that converts it")
+    @Test("a JCEKS store is refused with the command that converts it")
     func java() throws {
         let expected =
-            "/a.jks: it is a Java keystore (JKS); convert it with: keytool -importkeystore"
+            "/a.jks: it is a JCEKS store; convert it with: keytool -importkeystore"
             + " -srckeystore /a.jks -destkeystore /a.p12 -deststoretype PKCS12"
-        #expect(try refusal(.pkcs12(source([0xFE, 0xED, 0xFE, 0xED, 0, 0]), password: "x")) == expected)
+        #expect(try refusal(.pkcs12(source([0xCE, 0xCE, 0xCE, 0xCE, 0, 0]), password: "x")) == expected)
     }
 }

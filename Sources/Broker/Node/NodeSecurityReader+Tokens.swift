@@ -35,6 +35,7 @@ extension NodeSecurityReader {
         do throws(TokenError) {
             let cache = KeySetCache(
                 try TokenAddress(address), authorities: options.authorities,
+                password: options.authoritiesPassword,
                 refreshMilliseconds: read(BrokerSettings.tokenKeysRefreshMilliseconds, listener),
                 pauseMilliseconds:
                     pause...max(pause, read(BrokerSettings.tokenKeysLongestPauseMilliseconds, listener)))

@@ -15,9 +15,9 @@ public import SystemIO
 /// | | `enable.ssl.certificate.verification` | `false` accepts every server |
 /// | `ssl.enabled.protocols`, `ssl.protocol` | | versions |
 /// | `ssl.cipher.suites` | `ssl.cipher.suites` | the standard's names, or OpenSSL's |
-public struct TLSProperties: Sendable {
+public struct TLSProperties: Sendable, Equatable {
     /// A value, and for messages the name under which it is set.
-    public struct Value: Sendable {
+    public struct Value: Sendable, Equatable {
         let name: String
         let text: String
 
@@ -93,7 +93,7 @@ public struct TLSProperties: Sendable {
         return certificates.map { .pem($0, key: separateKey) }
     }
 
-    private func truststore() throws(TLSConfigurationError) -> TLSStore? {
+    func truststore() throws(TLSConfigurationError) -> TLSStore? {
         if let certificates = inline("ssl.truststore.certificates") ?? inline("ssl.ca.pem") {
             return .pem(certificates, key: nil)
         }
@@ -105,17 +105,19 @@ public struct TLSProperties: Sendable {
         return try file("ssl.ca.location").map { .pem($0, key: nil) }
     }
 
-    /// A store of Kafka's. Java reads PKCS12 files also where the type is JKS, its old default.
+    /// A store of Kafka's. Like Java, this reads JKS and PKCS12 files under either type.
     private func store(_ name: String, password: String) throws(TLSConfigurationError) -> TLSStore? {
         guard let source = try file(name + ".location") else { return nil }
         let type = text(name + ".type")?.uppercased() ?? "JKS"
         guard ["PEM", "PKCS12", "JKS"].contains(type) else {
             throw TLSConfigurationError(
-                setting: values[name + ".type"]?.name ?? name, reason: "\(type) is not PEM or PKCS12")
+                setting: values[name + ".type"]?.name ?? name, reason: "\(type) is not JKS, PKCS12 or PEM")
+        }
+        if source.bytes.starts(with: JavaKeystore.magic) {
+            return .jks(source, password: text(password) ?? "")
         }
         let isText = source.bytes.starts(with: Array("-----BEGIN".utf8)) || type == "PEM"
-        let isJava = [0xFE, 0xCE].contains(source.bytes.first)
-        return isText || type == "JKS" && !isJava && source.bytes.first != 0x30
+        return isText || type == "JKS" && source.bytes.first != 0x30
             ? .pem(source, key: nil) : .pkcs12(source, password: text(password) ?? "")
     }
 

@@ -18,14 +18,14 @@ public enum TokenAddress: Hashable, Sendable {
     }
 
     /// Reads a key set from there. Waits: not for lanes.
-    /// - Parameter authorities: a PEM file with the certificates of authorities; nil: those of the system.
-    func readKeys(authorities: String?) throws(TokenError) -> KeySet {
+    /// - Parameter authorities: the path of a truststore; nil: the authorities of the system.
+    func readKeys(authorities: String?, password: String?) throws(TokenError) -> KeySet {
         switch self {
         case .file(let path):
             return try KeySet(parsing: TokenFile.read(path, maximumByteCount: KeySet.maximumByteCount))
         case .web(let url):
             var request = WebRequest(url: url)
-            request.authorities = authorities
+            try request.useTruststore(authorities, password: password)
             let answer = try request.sendToIssuer()
             guard answer.status == 200 else {
                 throw TokenError("\(url) answers with status \(answer.status)")
@@ -42,11 +42,11 @@ public enum TokenAddress: Hashable, Sendable {
 extension KeySetCache {
     /// The keys at an address.
     public convenience init(
-        _ address: TokenAddress, authorities: String?, refreshMilliseconds: Int64,
+        _ address: TokenAddress, authorities: String?, password: String?, refreshMilliseconds: Int64,
         pauseMilliseconds: ClosedRange<Int64>
     ) {
         self.init(refreshMilliseconds: refreshMilliseconds, pauseMilliseconds: pauseMilliseconds) {
-            () throws(TokenError) in try address.readKeys(authorities: authorities)
+            () throws(TokenError) in try address.readKeys(authorities: authorities, password: password)
         }
     }
 }

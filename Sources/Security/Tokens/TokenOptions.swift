@@ -34,6 +34,7 @@ public struct TokenOptions: Sendable {
                     url: url, clientID: clientID, clientSecret: clientSecret, scope: scope ?? login["scope"])
                 endpoint.isEscaped = isEscaped
                 endpoint.authorities = authorities ?? login.authorities
+                endpoint.authoritiesPassword = login.authoritiesPassword
                 return .endpoint(endpoint)
             }
         }
@@ -43,6 +44,8 @@ public struct TokenOptions: Sendable {
 }
 
 extension [String: String] {
-    /// Kafka takes the certificates for an issuer from the options of `sasl.jaas.config`; here a PEM file.
+    /// Kafka takes the certificates for an issuer from the options of `sasl.jaas.config`.
     public var authorities: String? { self["ssl.truststore.location"] }
+    /// The password of that truststore.
+    public var authoritiesPassword: String? { self["ssl.truststore.password"] }
 }

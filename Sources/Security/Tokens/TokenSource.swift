@@ -14,8 +14,9 @@ public final class TokenSource: Sendable, CustomStringConvertible {
         /// `sasl.oauthbearer.header.urlencode`: whether ID and secret are escaped, as RFC 6749 asks for and
         /// many issuers do not expect.
         public var isEscaped = false
-        /// A PEM file with the certificates of authorities; nil: those of the system.
+        /// The path of a truststore; nil: the authorities of the system.
         public var authorities: String?
+        var authoritiesPassword: String?
 
         public init(url: String, clientID: String, clientSecret: String, scope: String? = nil) {
             self.url = url
@@ -93,7 +94,7 @@ public final class TokenSource: Sendable, CustomStringConvertible {
         let form =
             "grant_type=client_credentials" + (endpoint.scope.map { "&scope=" + Self.escaped($0) } ?? "")
         request.content = Array(form.utf8)
-        request.authorities = endpoint.authorities
+        try request.useTruststore(endpoint.authorities, password: endpoint.authoritiesPassword)
         let answer = try request.sendToIssuer()
         let json = JSONValue(parsing: answer.body)
         guard (200...201).contains(answer.status), let token = json?["access_token"]?.text else {

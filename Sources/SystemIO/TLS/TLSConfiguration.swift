@@ -19,6 +19,13 @@ public enum TLSStore: Sendable {
     /// of its own.
     case pem(TLSSource, key: TLSSource?)
     case pkcs12(TLSSource, password: String)
+    /// The password is also that of the key, unless the key has its own.
+    case jks(TLSSource, password: String)
+
+    /// The certificates of a truststore as PEM, for libraries that read no other format.
+    public func trustedPEM() throws(TLSConfigurationError) -> String {
+        try TLSCredentials(self, keyPassword: nil, needsKey: false).certificatesAsPEM
+    }
 }
 
 /// The versions of TLS that are served.

@@ -9,6 +9,10 @@ public final class TLSContext: @unchecked Sendable {
     let handle: OpaquePointer
     let isServer: Bool
     let configuration: TLSConfiguration
+    /// When the own certificate or one of its chain expires, in seconds since the Unix epoch.
+    public private(set) var keystoreExpirySeconds: Int?
+    /// When the first certificate of the truststore expires; nil for the system's CAs.
+    public private(set) var truststoreExpirySeconds: Int?
 
     /// Ciphertext that one call receives at most.
     private static let readByteCount = 64 << 10
@@ -98,6 +102,7 @@ public final class TLSContext: @unchecked Sendable {
                 source,
                 "the private key does not belong to the certificate of \(CertificateText.subject(own))")
         }
+        keystoreExpirySeconds = credentials.ownChain.map { dmq_x509_end_seconds($0) }.min()
         var isUsed = SSL_CTX_use_certificate(handle, own) == 1
         for certificate in credentials.certificates.dropFirst() where isUsed {
             isUsed = dmq_tls_add_chain_certificate(handle, certificate) == 1
@@ -118,6 +123,7 @@ public final class TLSContext: @unchecked Sendable {
     private func useTrust() throws(TLSConfigurationError) {
         if let store = configuration.truststore {
             let trusted = try TLSCredentials(store, keyPassword: nil, needsKey: false)
+            truststoreExpirySeconds = trusted.certificates.map { dmq_x509_end_seconds($0) }.min()
             let place = SSL_CTX_get_cert_store(handle)
             for certificate in trusted.certificates {
                 X509_STORE_add_cert(place, certificate)

@@ -10,7 +10,7 @@ final class TLSCredentials {
     let isOrdered: Bool
 
     /// More certificates in one store are a mistake; the CAs of an operating system are about 150.
-    private static let certificateLimit = 10_000
+    static let certificateLimit = 10_000
 
     /// - Parameter needsKey: whether it is to prove an identity.
     init(_ store: TLSStore, keyPassword: String?, needsKey: Bool) throws(TLSConfigurationError) {
@@ -28,6 +28,12 @@ final class TLSCredentials {
             try Self.refuseJavaKeystore(source)
             try readPKCS12(source, password)
             if needsKey && self.key == nil { throw TLSConfigurationError(source, "it holds no private key") }
+        case .jks(let source, let password):
+            self.source = source
+            isOrdered = true
+            let store = try JavaKeystore(source, password: password)
+            if needsKey { try decodeKey(store.privateKey(password: keyPassword ?? password)) }
+            for bytes in needsKey ? store.chain : store.trusted { try decodeCertificate(bytes) }
         }
         if certificates.isEmpty { throw TLSConfigurationError(source, "it holds no certificate") }
     }
@@ -37,16 +43,49 @@ final class TLSCredentials {
         EVP_PKEY_free(key)
     }
 
-    /// Java's own format begins with a number of its own.
+    var certificatesAsPEM: String {
+        certificates.map { one in CertificateText.written { PEM_write_bio_X509($0, one) } }.joined()
+    }
+
+    /// The first certificate and those that have issued it. A keystore may hold unrelated ones too.
+    var ownChain: [OpaquePointer] {
+        var chain = Array(certificates.prefix(1))
+        var others = certificates.dropFirst()
+        while let index = others.firstIndex(where: { X509_check_issued($0, chain.last) == X509_V_OK }) {
+            chain.append(others.remove(at: index))
+        }
+        return chain
+    }
+
+    // MARK: Java's formats
+
+    /// Refuses JCEKS, and JKS in a setting for PEM files.
     private static func refuseJavaKeystore(_ source: TLSSource) throws(TLSConfigurationError) {
-        let beginning = Array(source.bytes.prefix(4))
-        guard beginning == [0xFE, 0xED, 0xFE, 0xED] || beginning == [0xCE, 0xCE, 0xCE, 0xCE] else { return }
+        if source.bytes.starts(with: JavaKeystore.magic) {
+            throw TLSConfigurationError(
+                source, "it is a JKS store; name it in ssl.keystore.location or ssl.truststore.location")
+        }
+        guard source.bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE]) else { return }
         let path = source.path ?? "STORE.jks"
         let target = (path.hasSuffix(".jks") ? String(path.dropLast(4)) : path) + ".p12"
         throw TLSConfigurationError(
             source,
-            "it is a Java keystore (JKS); convert it with: keytool -importkeystore -srckeystore \(path)"
+            "it is a JCEKS store; convert it with: keytool -importkeystore -srckeystore \(path)"
                 + " -destkeystore \(target) -deststoretype PKCS12")
+    }
+
+    private func decodeKey(_ bytes: [UInt8]) throws(TLSConfigurationError) {
+        key = dmq_decode_private_key(bytes, bytes.count)
+        let reason = TLSErrors.takeAll()?.text ?? ""
+        if key == nil { throw TLSConfigurationError(source, "the private key cannot be read: \(reason)") }
+    }
+
+    private func decodeCertificate(_ bytes: [UInt8]) throws(TLSConfigurationError) {
+        guard let certificate = dmq_decode_certificate(bytes, bytes.count) else {
+            let reason = TLSErrors.takeAll()?.text ?? ""
+            throw TLSConfigurationError(source, "a certificate cannot be read: \(reason)")
+        }
+        certificates.append(certificate)
     }
 
     // MARK: PEM
@@ -116,8 +155,12 @@ final class TLSCredentials {
         defer { PKCS12_free(parsed) }
         var own: OpaquePointer?
         var others: OpaquePointer?
-        guard PKCS12_parse(parsed, password, &key, &own, &others) == 1 else {
+        // A second attempt follows the decryption of RC2, after which there is none left for a third.
+        while PKCS12_parse(parsed, password, &key, &own, &others) != 1 {
             let error = TLSErrors.takeAll()
+            let isDecrypted = error?.isUnsupported == true && dmq_pkcs12_decrypt_rc2(parsed, password) == 1
+            ERR_clear_error()
+            if isDecrypted { continue }
             throw TLSConfigurationError(
                 source,
                 error?.isPassword ?? false
