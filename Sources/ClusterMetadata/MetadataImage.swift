@@ -67,9 +67,12 @@ public struct MetadataImage: Equatable, Sendable {
     }
 
     /// Whether this cluster was run by Kafka before dmq took it over. Either of two signs shows that. The
-    /// metadata has a controller registration, which Kafka writes since 3.7 and dmq never writes. Or the
+    /// metadata has a controller registration, which Kafka sends since 3.7 and dmq never sends. Or the
     /// metadata version is older than any with which dmq creates a cluster.
     public var isAdoptedFromKafka: Bool { !controllers.isEmpty || metadataVersion < .standard }
+
+    /// Whether a controller has registered with this node ID.
+    public func hasController(_ id: Int32) -> Bool { controllers[id] != nil }
 
     /// Whether no record has been applied.
     public var isEmpty: Bool { self == MetadataImage() }

@@ -11,6 +11,8 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
 
     /// The oldest supported version: that of Kafka 3.3, the first release with production-ready KRaft.
     public static let oldest = MetadataVersion(7)
+    /// The first version in which controllers register (Kafka 3.7, KIP-919).
+    public static let withControllerRegistration = MetadataVersion(15)
     /// The first version that records the log directory of each replica (Kafka 3.7, KIP-858).
     static let withDirectories = MetadataVersion(17)
     /// The metadata version of Kafka 3.9. Every cluster that dmq has created has this version or a newer one.
@@ -27,7 +29,7 @@ public struct MetadataVersion: RawRepresentable, Hashable, Comparable, Sendable,
     /// The first version in which the host of an ACL may be a network range (Kafka 4.4, KIP-1276).
     public static let withNetworks = MetadataVersion(32)
     /// The first version in which controllers can be unregistered (Kafka 4.4, KIP-1312).
-    static let withControllerRemoval = MetadataVersion(33)
+    public static let withControllerRemoval = MetadataVersion(33)
     /// The newest supported version: that of Kafka 4.4.
     public static let newest = MetadataVersion(33)
     static let withMigration = MetadataVersion(8)

@@ -70,7 +70,7 @@ public struct SettingDescriptor: Sendable {
         isOfType = { Value(settingText: $0) != nil }
     }
 
-    private init(_ other: SettingDescriptor, name: String) {
+    private init(_ other: SettingDescriptor, name: String, updateMode: UpdateMode?) {
         self.name = name
         scope = other.scope
         type = other.type
@@ -78,14 +78,16 @@ public struct SettingDescriptor: Sendable {
         defaultText = nil
         bounds = other.bounds
         form = other.form
-        updateMode = other.updateMode
+        self.updateMode = updateMode ?? other.updateMode
         synonyms = [SettingSynonym(name)]
         meaning = other.meaning
         isOfType = other.isOfType
     }
 
     /// Returns a copy with another name and no default, for the per-listener form of a setting.
-    func named(_ name: String) -> SettingDescriptor { SettingDescriptor(self, name: name) }
+    func named(_ name: String, updateMode: UpdateMode? = nil) -> SettingDescriptor {
+        SettingDescriptor(self, name: name, updateMode: updateMode)
+    }
 
     /// Throws if a value does not match the setting's type or bounds. Numbers must have no unit, as in Kafka.
     public func check(_ text: String) throws(SettingError) {

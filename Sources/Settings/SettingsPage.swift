@@ -165,7 +165,7 @@ public enum SettingsPage {
     }
 
     private static func meaning(_ setting: SettingDescriptor) -> String {
-        setting.meaning + (IdleSettings.contains(setting) ? " (without effect yet)" : "")
+        IdleSettings.reason(setting).map { "not applicable: \($0)" } ?? setting.meaning
     }
 
     private static func key(_ setting: SettingDescriptor) -> String { "`\(setting.name)`" }

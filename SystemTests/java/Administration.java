@@ -104,6 +104,7 @@ final class Administration {
         Scenario.expectEqual("by time", 1L, offset(admin, OffsetSpec.forTimestamp(now - 45)));
         admin.deleteRecords(Map.of(FIRST, RecordsToDelete.beforeOffset(2))).all().get();
         Scenario.expectEqual("earliest", 2L, offset(admin, OffsetSpec.earliest()));
+        Scenario.expectEqual("pending upload", -1L, offset(admin, OffsetSpec.earliestPendingUpload()));
         for (var directories : admin.describeLogDirs(List.of(1, 2, 3)).allDescriptions().get().values()) {
             var replica = directories.values().iterator().next().replicaInfos().get(FIRST);
             Scenario.expectEqual("the replica has bytes", true, replica.size() > 0);

@@ -28,6 +28,7 @@ final class Groups {
         var groups = new Groups(protocol);
         groups.rebalance();
         groups.staticMemberWithPattern();
+        groups.removeDynamicMember();
     }
 
     private KafkaConsumer<String, String> consumer(String group, String further) {
@@ -97,6 +98,19 @@ final class Groups {
             members.remove(0).close();
             admin.deleteConsumerGroups(List.of(GROUP)).all().get();
             Scenario.expectEqual("groups", 0, admin.listGroups().all().get().size());
+        }
+    }
+
+    /** An administrator removes a member without an instance ID by its member ID. */
+    private void removeDynamicMember() throws Exception {
+        try (var member = consumer("dynamic", "enable.auto.commit=false");
+                var admin = Scenario.admin()) {
+            member.subscribe(List.of("events"));
+            Scenario.await("the assignment", () -> {
+                member.poll(Scenario.POLL);
+                return member.assignment().size() == 6;
+            });
+            admin.removeMembersFromConsumerGroup("dynamic", new RemoveMembersFromConsumerGroupOptions()).all().get();
         }
     }
 

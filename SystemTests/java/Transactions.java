@@ -1,9 +1,12 @@
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListTransactionsOptions;
 import org.apache.kafka.clients.admin.TransactionState;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.errors.ApplicationRecoverableException;
+import org.apache.kafka.common.errors.InvalidRegularExpression;
 
 /** Commits, aborts, fencing, and a copy from one topic to another that repeats nothing. */
 final class Transactions {
@@ -12,6 +15,11 @@ final class Transactions {
     static void run(String groupProtocol) throws Exception {
         commitAbortAndFence();
         copy(groupProtocol);
+    }
+
+    private static int countMatching(Admin admin, String pattern) throws Exception {
+        var options = new ListTransactionsOptions().filterOnTransactionalIdPattern(pattern);
+        return admin.listTransactions(options).all().get().size();
     }
 
     private static void commitAbortAndFence() throws Exception {
@@ -31,6 +39,9 @@ final class Transactions {
             Scenario.expectEqual("partitions", partitions, List.copyOf(open.topicPartitions()));
             var listed = admin.listTransactions().all().get().stream().map(each -> each.transactionalId());
             Scenario.expectEqual("transactions", List.of("payer"), listed.toList());
+            Scenario.expectEqual("IDs that match", 1, countMatching(admin, "pa[xy].*"));
+            Scenario.expectEqual("IDs that match in part", 0, countMatching(admin, "pay"));
+            Scenario.expectError(InvalidRegularExpression.class, () -> countMatching(admin, "(pay"));
             var producers = admin.describeProducers(partitions).partitionResult(partitions.get(0)).get();
             Scenario.expectEqual(
                     "start of the open transaction", 4L,

@@ -204,6 +204,10 @@ def main():
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
     cluster = Cluster(options.program, options.directory, ["dmq.lanes=2"], 2)
+    for broker in cluster.brokers:
+        broker.command[2:4] = [
+            "--set", f"listeners=PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0",
+            "--set", f"ssl.keystore.location={ROOT}/SystemTests/keystores/node.jks", "--set", "ssl.key.password=key-secret"]
     cluster.log_beside(options.directory)
     cluster.start()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap})

@@ -54,6 +54,7 @@ extension APITable {
         .removeRaftVoter: .cluster(.alter), .updateRaftVoter: .cluster(.clusterAction),
         .vote: .cluster(.clusterAction), .beginQuorumEpoch: .cluster(.clusterAction),
         .endQuorumEpoch: .cluster(.clusterAction), .fetchSnapshot: .cluster(.clusterAction),
+        .controllerRegistration: .cluster(.clusterAction), .unregisterController: .cluster(.alter),
         .brokerRegistration: .cluster(.clusterAction), .brokerHeartbeat: .cluster(.clusterAction),
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),

@@ -59,7 +59,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     static let metadataCommands: Set<APIKey> = [
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
         .assignReplicasToDirs, .balance,
-        .brokerRegistration,
+        .brokerRegistration, .controllerRegistration, .unregisterController,
         .unregisterBroker, .allocateProducerIDs, .addRaftVoter, .removeRaftVoter, .updateRaftVoter, .vote,
         .beginQuorumEpoch, .endQuorumEpoch,
     ]

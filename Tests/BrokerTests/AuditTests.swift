@@ -231,10 +231,10 @@ import Testing
             ]), version: 2)
         let versions = try client.ask(
             APIVersionsRequest(clientSoftwareName: "test", clientSoftwareVersion: "1"), version: 4)
-        let feature = try #require(versions.finalizedFeatures.first { $0.name == "metadata.version" })
+        let feature = try #require(versions.supportedFeatures.first { $0.name == "metadata.version" })
         _ = try client.ask(
             UpdateFeaturesRequest(featureUpdates: [
-                .init(feature: feature.name, maxVersionLevel: feature.maxVersionLevel)
+                .init(feature: feature.name, maxVersionLevel: feature.maxVersion)
             ]), version: 1)
         var registration = BrokerRegistrationRequest(
             brokerID: 9, clusterID: try client.ask(DescribeClusterRequest(), version: 0).clusterID)
@@ -246,5 +246,6 @@ import Testing
         }
         #expect(try client.ask(registration, version: 4).errorCode == .none)
         _ = try client.ask(UnregisterBrokerRequest(brokerID: 9), version: 0)
+        _ = try client.ask(UnregisterControllerRequest(controllerID: 8), version: 0)
     }
 }

@@ -36,7 +36,7 @@ let deniedAnswers: [APIKey: String?] = [
 
     // Without permission for the transactional ID: 53, TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
     .addOffsetsToTxn: "errorCode=53", .endTxn: "errorCode=53",
-    .txnOffsetCommit: "topics[name=events partitions[errorCode=53]]",
+    .txnOffsetCommit: "topics[topicID=ID partitions[errorCode=53]]",
     .describeTransactions: "transactionStates[errorCode=53 transactionalID=t, errorCode=53]",
 
     // Without permission for the cluster: 31, CLUSTER_AUTHORIZATION_FAILED.
@@ -67,7 +67,7 @@ let deniedAnswers: [APIKey: String?] = [
     .vote: "errorCode=31", .beginQuorumEpoch: "errorCode=31", .endQuorumEpoch: "errorCode=31",
     .fetchSnapshot: "errorCode=31", .brokerRegistration: "errorCode=31",
     .brokerHeartbeat: "errorCode=31 isFenced=true", .allocateProducerIDs: "errorCode=31",
-    .envelope: "errorCode=31",
+    .envelope: "errorCode=31", .controllerRegistration: "errorCode=31", .unregisterController: "errorCode=31",
 
     // Everyone may describe the cluster; its operations are left out.
     .apiVersions: nil, .describeCluster: nil, .getTelemetrySubscriptions: nil, .pushTelemetry: nil,

@@ -33,6 +33,8 @@ extension SampleRequests {
             UpdateFeaturesRequest(featureUpdates: [.init(feature: "none", maxVersionLevel: 1)])
         }
         try visitAll(visitor) { _ in UnregisterBrokerRequest(brokerID: 7) }
+        try visitAll(visitor) { _ in ControllerRegistrationRequest(controllerID: 8) }
+        try visitAll(visitor) { _ in UnregisterControllerRequest(controllerID: 7) }
         try visitAll(visitor) { _ in AddRaftVoterRequest(clusterID: nil, voterID: 7, voterDirectoryID: disk) }
         try visitAll(visitor) { _ in
             RemoveRaftVoterRequest(clusterID: nil, voterID: 7, voterDirectoryID: disk)

@@ -83,7 +83,8 @@ struct SampleRequests {
         try visitAll(visitor) { _ in
             TxnOffsetCommitRequest(
                 transactionalID: "t", groupID: "g",
-                topics: [.init(name: "events", partitions: [.init(committedMetadata: nil)])])
+                topics: [.init(name: "events", topicID: topicID, partitions: [.init(committedMetadata: nil)])]
+            )
         }
         try visitAll(visitor) { _ in EndTxnRequest(transactionalID: "t", committed: true) }
         try visitAll(visitor) { _ in

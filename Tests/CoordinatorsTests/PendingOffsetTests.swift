@@ -119,7 +119,7 @@ import Testing
         // Requests before version 3 carry no member ID, so membership is not checked.
         #expect(commit(node, 1, by: producer) == ErrorCode.none)
         #expect(
-            commit(node, 1, by: producer, group: "no", member: "m", generation: 3) == .illegalGeneration)
+            commit(node, 1, by: producer, group: "no", member: "m", generation: 3) == .groupIDNotFound)
     }
 
     @Test("there are at most so many at a time")

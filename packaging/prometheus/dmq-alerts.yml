@@ -95,3 +95,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+      - alert: DmqCertificateExpiresSoon
+        expr: dmq_tls_certificate_expiry_time_seconds{store="keystore"} - time() < 1209600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"

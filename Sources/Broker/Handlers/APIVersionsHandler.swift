@@ -6,7 +6,7 @@ internal import NodeLinks
 /// ApiVersions: the served APIs with their versions, and the levels of features.
 enum APIVersionsHandler {
     static let served = [
-        ServedAPI(0...4, .everyone, [.duringStart, .anyBroker]) { (request: APIVersionsRequest, context) in
+        ServedAPI(0...5, .everyone, [.duringStart, .anyBroker]) { (request: APIVersionsRequest, context) in
             handle(request, context)
         }
     ]
@@ -20,6 +20,9 @@ enum APIVersionsHandler {
                 [LogField("reason", "its name or version is not letters, digits, '-' and '.'")]
             }
             return context.respond(APIVersionsResponse(errorCode: .invalidRequest, apiKeys: versions))
+        }
+        if let code = destinationError(request, context) {
+            return context.respond(APIVersionsResponse(errorCode: code))
         }
         let hasCollector = context.broker.serviceIfRunning(TelemetryService.self) != nil
         if hasCollector, context.version >= 3, let state = context.connection.context as? ConnectionState {
@@ -39,6 +42,21 @@ enum APIVersionsHandler {
         response.unknownTaggedFields = NodeIdentity.answer(
             to: request, nodeID: context.core.nodeID, clusterID: context.core.clusterID)
         context.respond(response)
+    }
+
+    /// A client may name the cluster and node that it wants to reach: both or neither (KIP-1242).
+    private static func destinationError(
+        _ request: APIVersionsRequest, _ context: RequestContext
+    ) -> ErrorCode? {
+        if (request.clusterID == nil) != (request.nodeID == -1) { return .invalidRequest }
+        guard let clusterID = request.clusterID else { return nil }
+        if clusterID.utf8.elementsEqual(context.core.clusterID.utf8), request.nodeID == context.core.nodeID {
+            return nil
+        }
+        context.logRefusal("client expects another node at this address") {
+            [LogField("cluster", clusterID), LogField("node", request.nodeID)]
+        }
+        return .rebootstrapRequired
     }
 
     /// The finalized features. Clients depend on them: from level 2 of transaction.version on, each

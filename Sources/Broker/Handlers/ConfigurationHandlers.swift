@@ -12,10 +12,11 @@ enum ConfigurationHandlers {
         ServedAPI(0...4, .describeConfigurations) { (request: DescribeConfigsRequest, context) in
             describe(request, context)
         },
-        ServedAPI(0...2, .alterConfigurations, .controller) { (request: AlterConfigsRequest, context) in
+        ServedAPI(0...2, .alterConfigurations, [.controller, .namesKeystores]) {
+            (request: AlterConfigsRequest, context) in
             replace(request, context)
         },
-        ServedAPI(0...1, .alterConfigurations, .controller) {
+        ServedAPI(0...1, .alterConfigurations, [.controller, .namesKeystores]) {
             (request: IncrementalAlterConfigsRequest, context) in change(request, context)
         },
     ]

@@ -32,7 +32,7 @@ enum GroupHandlers {
         ServedAPI(0...5, .cluster(.describe).or(.group(.describe))) { (request: ListGroupsRequest, context) in
             list(request, context)
         },
-        ServedAPI(0...2, .group(.delete)) { (request: DeleteGroupsRequest, context) in
+        ServedAPI(0...3, .group(.delete)) { (request: DeleteGroupsRequest, context) in
             delete(request, context)
         },
         ServedAPI(0...1, .group(.read)) { (request: ConsumerGroupHeartbeatRequest, context) in
@@ -170,8 +170,11 @@ enum GroupHandlers {
     private static func delete(_ request: DeleteGroupsRequest, _ context: RequestContext) {
         let questions = request.groupsNames.map { (group: $0, request: GroupRequest.delete(group: $0)) }
         context.askGroups(.delete, questions) { answers in
-            let results = answers.compactMap {
+            var results = answers.compactMap {
                 if case .delete(let result) = $0 { result } else { nil }
+            }
+            for index in results.indices where results[index].errorCode != .none {
+                results[index].errorMessage = results[index].errorCode.message
             }
             for result in results { context.noteDeletion(ofGroup: result.groupID, result.errorCode) }
             context.respond(DeleteGroupsResponse(results: results))

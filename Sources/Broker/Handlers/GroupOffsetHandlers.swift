@@ -27,7 +27,7 @@ enum GroupOffsetHandlers {
 
     /// The name of a topic, which requests identify by its ID since version 10 (KIP-848); empty for an
     /// unknown ID.
-    private static func name(_ id: TopicID, _ context: RequestContext) -> String {
+    static func name(_ id: TopicID, _ context: RequestContext) -> String {
         context.core.metadata.topics[id]?.name ?? ""
     }
 

@@ -12,7 +12,7 @@ internal import Replication
 /// | tools that look after replicas | -2 | any replica | log end offset; a leader adds reports |
 /// | followers | node ID | the leader | log end offset |
 enum ListOffsetsHandler {
-    static let served = ServedAPI(0...10, .topic(.describe)) { (request: ListOffsetsRequest, context) in
+    static let served = ServedAPI(0...11, .topic(.describe)) { (request: ListOffsetsRequest, context) in
         handle(request, context)
     }
 
@@ -23,6 +23,9 @@ enum ListOffsetsHandler {
         static let largestTimestamp: Int64 = -3
         static let earliestLocal: Int64 = -4
         static let latestTiered: Int64 = -5
+        static let earliestPendingUpload: Int64 = -6
+        /// Without tiered storage these have no offset.
+        static let ofTieredStorage = earliestPendingUpload...latestTiered
     }
 
     private static let consumerID: Int32 = -1
@@ -118,7 +121,7 @@ enum ListOffsetsHandler {
         // A new leader whose high watermark is below the start of its epoch does not know yet which of
         // the records before that are committed. Offsets of consumers must not go back (KIP-207).
         let isAtEnd = question.timestamp == Special.latest || answer.offset < .zero
-        if question.replicaID == consumerID, isAtEnd, question.timestamp != Special.latestTiered,
+        if question.replicaID == consumerID, isAtEnd, !Special.ofTieredStorage.contains(question.timestamp),
             answer.errorCode == .none, !leader.knowsHighWatermark
         {
             return Answer(errorCode: question.notAvailable)
@@ -182,7 +185,7 @@ enum ListOffsetsHandler {
         case Special.earliest, Special.earliestLocal:
             return Answer(
                 offset: log.logStartOffset, leaderEpoch: log.leaderEpoch(at: log.logStartOffset) ?? .none)
-        case Special.latestTiered: return Answer()
+        case Special.ofTieredStorage: return Answer()
         case Special.largestTimestamp:
             return answer(try log.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
         case 0...:

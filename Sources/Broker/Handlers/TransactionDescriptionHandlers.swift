@@ -1,3 +1,4 @@
+internal import Base
 internal import Coordinators
 internal import KafkaProtocol
 internal import RecordFormat
@@ -9,7 +10,7 @@ enum TransactionDescriptionHandlers {
         ServedAPI(0...0, .transactionalID(.describe)) { (request: DescribeTransactionsRequest, context) in
             describe(request, context)
         },
-        ServedAPI(0...1, .transactionalID(.describe)) { (request: ListTransactionsRequest, context) in
+        ServedAPI(0...2, .transactionalID(.describe)) { (request: ListTransactionsRequest, context) in
             list(request, context)
         },
     ]
@@ -65,7 +66,24 @@ enum TransactionDescriptionHandlers {
             response.transactionStates.removeAll {
                 !context.allows(.describe, .transactionalID, $0.transactionalID, isNoted: false)
             }
-            context.respond(response)
+            context.respond(matching(request.transactionalIDPattern, in: response, context))
+        }
+    }
+
+    /// Keeps the transactions whose whole ID matches a regular expression, if there is one (KIP-1152).
+    private static func matching(
+        _ pattern: String?, in response: ListTransactionsResponse, _ context: RequestContext
+    ) -> ListTransactionsResponse {
+        guard let pattern, !pattern.isEmpty else { return response }
+        do throws(PatternError) {
+            var compiled = try TopicPattern(pattern)
+            let ids = try compiled.matches(among: response.transactionStates.map(\.transactionalID))
+            var result = response
+            result.transactionStates.removeAll { !ids.contains($0.transactionalID) }
+            return result
+        } catch {
+            context.logRefusal("pattern of transactional IDs refused") { [LogField("reason", error)] }
+            return ListTransactionsResponse(errorCode: .invalidRegularExpression)
         }
     }
 }

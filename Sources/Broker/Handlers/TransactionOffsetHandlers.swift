@@ -6,16 +6,22 @@ internal import Security
 /// TxnOffsetCommit: offsets of a group as part of a transaction.
 enum TransactionOffsetHandlers {
     static let served = [
-        ServedAPI(0...5, .transactionalID(.write)) { (request: TxnOffsetCommitRequest, context) in
+        ServedAPI(0...6, .transactionalID(.write)) { (request: TxnOffsetCommitRequest, context) in
             commit(request, context)
         }
     ]
 
-    private static func commit(_ request: TxnOffsetCommitRequest, _ context: RequestContext) {
+    private static func commit(_ asked: TxnOffsetCommitRequest, _ context: RequestContext) {
+        var request = asked
         if let code = context.denial(ofTransaction: request.transactionalID, group: request.groupID) {
             return context.respond(request.refused(code))
         }
-        let allowed = context.allowed(.read, .topic, request.topics.lazy.map(\.name))
+        // Since version 6 requests identify topics by their IDs (KIP-1319).
+        let hasIDs = context.version >= 6
+        for place in request.topics.indices where hasIDs {
+            request.topics[place].name = GroupOffsetHandlers.name(request.topics[place].topicID, context)
+        }
+        let allowed = context.allowed(.read, .topic, request.topics.lazy.map(\.name).filter { !$0.isEmpty })
         // Unknown and forbidden partitions are refused here; the coordinator gets the others.
         let isKnown = request.topics.map { topic in
             topic.partitions.map {
@@ -24,9 +30,12 @@ enum TransactionOffsetHandlers {
             }
         }
         var refused = request.refused(.unknownTopicOrPartition)
-        for (place, topic) in request.topics.enumerated() where !allowed.contains(topic.name) {
+        for (place, topic) in request.topics.enumerated() {
+            let isUnknownID = hasIDs && topic.name.isEmpty
+            if !isUnknownID && allowed.contains(topic.name) { continue }
             for number in topic.partitions.indices {
-                refused.topics[place].partitions[number].errorCode = .topicAuthorizationFailed
+                refused.topics[place].partitions[number].errorCode =
+                    isUnknownID ? .unknownTopicID : .topicAuthorizationFailed
             }
         }
         var known = request
@@ -53,8 +62,12 @@ enum TransactionOffsetHandlers {
         }
     }
 
+    /// Replaces the codes that clients of older versions do not expect, and would treat as fatal.
     private static func told(_ code: ErrorCode, _ context: RequestContext) -> ErrorCode {
-        // Clients of these versions do not expect that a coordinator is loading.
-        context.version < 2 && code == .coordinatorLoadInProgress ? .coordinatorNotAvailable : code
+        switch code {
+        case .coordinatorLoadInProgress: context.version < 2 ? .coordinatorNotAvailable : code
+        case .groupIDNotFound, .staleMemberEpoch: context.version < 6 ? .illegalGeneration : code
+        default: code
+        }
     }
 }

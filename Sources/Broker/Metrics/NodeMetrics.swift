@@ -17,6 +17,7 @@ public struct NodeMetrics: Sendable {
     let topics: [String?]
     /// By `OTLPSignal`; empty without a collector.
     let exports: [OTLPExporter.Counts]
+    let tls: NodeTLS
     let nodeID: Int32
     /// In seconds since the Unix epoch.
     let startTime: Double
@@ -51,6 +52,7 @@ public struct NodeMetrics: Sendable {
         self.lanes = lanes
         topics = node.topicNumbers.names
         exports = node.first.serviceIfRunning(TelemetryService.self)?.node.exporter.counts ?? []
+        tls = node.first.core.configuration.security.tls
         nodeID = node.first.core.nodeID
         startTime = Double(node.first.core.metrics.startTime) / 1000
     }
@@ -66,7 +68,26 @@ public struct NodeMetrics: Sendable {
         writeGroups(&writer)
         writeController(&writer)
         writeBalancer(&writer)
+        writeCertificates(&writer)
         writeExports(&writer)
+    }
+
+    private func writeCertificates(_ writer: inout some MetricWriter) {
+        writer.begin(
+            MetricFamily(
+                "dmq_tls_certificate_expiry_time_seconds", .gauge,
+                "Unix time at which the first certificate in use expires, by listener and store"))
+        // Both directions of a listener have the same stores.
+        var written: [String] = []
+        for source in tls.sources where !written.contains(source.listener) {
+            written.append(source.listener)
+            let context = source.keys.current
+            for (store, seconds) in [
+                ("keystore", context.keystoreExpirySeconds), ("truststore", context.truststoreExpirySeconds),
+            ] {
+                if let seconds { writer.sample([("listener", source.listener), ("store", store)], seconds) }
+            }
+        }
     }
 
     private func writeExports(_ writer: inout some MetricWriter) {

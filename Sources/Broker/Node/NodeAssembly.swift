@@ -29,6 +29,7 @@ final class NodeAssembly: @unchecked Sendable {
             GroupService.self,
             TransactionService.self,
             LeaseService.self,
+            NodeTLSWatch.self,
             LoadSampler.self,
             TelemetryService.self,
             ConsumerLagReader.self,
@@ -211,7 +212,7 @@ final class NodeAssembly: @unchecked Sendable {
         isolation = Isolation(lanes, platform.fileSystem)
         isolation?.start()
         DirectoryWatch(core, controller, threads: platform.diskThreads, gaveUp: gaveUp).start()
-        NodeTLSWatch(configuration.security.tls.sources, core.lane, platform.workers, logger).start()
+        lanes.first.serviceIfRunning(NodeTLSWatch.self)?.start()
         for tokens in configuration.security.tokens.values {
             _ = authentication.keys.load(tokens, for: nil, core) {}
         }

@@ -28,10 +28,16 @@ struct NodeTLS: Sendable {
 /// Where a context comes from, so that it can be made again.
 struct TLSKeySource: Sendable {
     let keys: TLSKeys
-    /// For log lines.
     let listener: String
+    /// As they were at the start.
     let properties: TLSProperties
     let make: @Sendable (TLSProperties) throws(TLSConfigurationError) -> TLSContext
+}
+
+extension TLSProperties {
+    init(_ settings: SettingValues, listener: String) {
+        self.init(settings.tlsTexts(listener: listener).mapValues { Value(name: $0.name, text: $0.text) })
+    }
 }
 
 /// Reads a `NodeTLS` and gathers errors.
@@ -62,7 +68,7 @@ struct NodeTLSReader {
             guard configuration.keystore != nil else {
                 throw TLSConfigurationError(
                     setting: "ssl.keystore.location",
-                    reason: "listener \(listener) has no certificate; name a PEM or PKCS12 file")
+                    reason: "listener \(listener) has no certificate; name a PEM, PKCS12 or JKS file")
             }
             configuration.clientCertificates =
                 switch choice {
@@ -91,8 +97,7 @@ struct NodeTLSReader {
         _ listener: String,
         _ make: @escaping @Sendable (TLSProperties) throws(TLSConfigurationError) -> TLSContext
     ) -> TLSKeys? {
-        let properties = TLSProperties(
-            settings.tlsTexts(listener: listener).mapValues { .init(name: $0.name, text: $0.text) })
+        let properties = TLSProperties(settings, listener: listener)
         do throws(TLSConfigurationError) {
             let keys = TLSKeys(try make(properties))
             result.sources.append(

@@ -16,6 +16,8 @@ struct APITraits: OptionSet, Sendable {
     static let unlisted = APITraits(rawValue: 1 << 3)
     /// Accepted in an Envelope, though the handler forwards it and not the router.
     static let inEnvelopes = APITraits(rawValue: 1 << 4)
+    /// May name keystores of this node, which `KeystoreChange` tries before the controller gets the request.
+    static let namesKeystores = APITraits(rawValue: 1 << 5)
 }
 
 /// An API that the broker serves. Everything that depends on the API of a request is declared here, so a new
@@ -73,7 +75,7 @@ final class APITable: Sendable {
         + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
         + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
         + QuorumHandler.served + QuorumMemberHandlers.served
-        + MembershipHandlers.served + EnvelopeHandler.served
+        + MembershipHandlers.served + ControllerRegistrationHandlers.served + EnvelopeHandler.served
         + DelegationTokenHandlers.served + CredentialHandlers.served + AccessControlHandlers.served
 
     /// What ApiVersions names, in the order of the keys.

@@ -108,6 +108,15 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
         if !broker.hasBegun, !api.traits.contains(.duringStart) {
             return refuse(ticket, parsed.header, "the node is starting")
         }
+        if api.traits.contains(.namesKeystores), let change = KeystoreChange(frame, parsed, context) {
+            return change.validate { [self] in forwardOrServe(api, frame, parsed, context) }
+        }
+        forwardOrServe(api, frame, parsed, context)
+    }
+
+    private func forwardOrServe(
+        _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext
+    ) {
         if core.quorum.isControllerElsewhere, api.traits.contains(.controller) {
             let request = ForwardedRequest(frame, context) { [self] in serve(api, frame, parsed, context) }
             return request.start()

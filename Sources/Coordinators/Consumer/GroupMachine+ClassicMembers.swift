@@ -75,14 +75,22 @@ extension GroupMachine {
     // MARK: SyncGroup and Heartbeat
 
     /// Returns the classic member that sent a request. Throws if it is unknown or its instance ID is fenced.
+    private func classicMember(
+        _ id: String, _ instance: String?, _ group: ConsumerGroup
+    ) throws(GroupRefusal) -> ConsumerMember {
+        let found = try member(id, instance, group)
+        guard found.isClassic else { throw Self.unknown(id) }
+        return found
+    }
+
+    /// Returns a member of either protocol: administrators remove both kinds with LeaveGroup.
     private func member(
         _ id: String, _ instance: String?, _ group: ConsumerGroup
     ) throws(GroupRefusal) -> ConsumerMember {
         if let instance, let known = group.staticMembers[instance], known != id {
             throw GroupRefusal(.fencedInstanceID, "Instance id \(instance) belongs to another member.")
         }
-        guard let member = group.members[id], member.isClassic,
-            instance == nil || member.instanceID == instance
+        guard let member = group.members[id], instance == nil || member.instanceID == instance
         else { throw Self.unknown(id) }
         return member
     }
@@ -92,7 +100,7 @@ extension GroupMachine {
     ) -> SyncGroupResponse {
         let member: ConsumerMember
         do throws(GroupRefusal) {
-            member = try self.member(request.memberID, request.groupInstanceID, group)
+            member = try classicMember(request.memberID, request.groupInstanceID, group)
         } catch {
             return SyncGroupResponse(errorCode: error.code)
         }
@@ -114,7 +122,7 @@ extension GroupMachine {
     ) -> ErrorCode {
         let member: ConsumerMember
         do throws(GroupRefusal) {
-            member = try self.member(request.memberID, request.groupInstanceID, group)
+            member = try classicMember(request.memberID, request.groupInstanceID, group)
         } catch {
             return error.code
         }

@@ -4,10 +4,6 @@ internal import KafkaProtocol
 /// Subscriptions by regular expression (KIP-848). The coordinator resolves them, so that all members agree on
 /// the matching topics.
 extension GroupMachine {
-    /// The maximum number of steps for matching one regular expression against all topic names. This many
-    /// steps take about 0.1 seconds. A typical name takes a few dozen steps.
-    private static let costLimit = 20_000_000
-
     /// Finds and records the topics that match a regular expression, unless the group already knows it.
     /// Throws if the expression is invalid or too costly.
     func resolve(
@@ -16,7 +12,7 @@ extension GroupMachine {
         if draft.patterns[pattern] != nil { return }
         do throws(PatternError) {
             var compiled = try TopicPattern(pattern)
-            let names = try allNames(&compiled)
+            let names = try compiled.matches(among: environment.topicNames)
             draft.setPattern(
                 pattern, names, version: environment.version, timestamp: now.wallClockMilliseconds)
         } catch {
@@ -24,15 +20,6 @@ extension GroupMachine {
                 .invalidRegularExpression,
                 "SubscribedTopicRegex `\(pattern)` is not a valid regular expression: \(error).")
         }
-    }
-
-    private func allNames(_ pattern: inout TopicPattern) throws(PatternError) -> NameSet {
-        var result: NameSet = []
-        for name in environment.topicNames {
-            if pattern.matches(name) { result.insert(name) }
-            if pattern.cost > Self.costLimit { throw .tooCostly }
-        }
-        return result
     }
 
     /// Matches the group's regular expressions against the topics that have changed, and deletes the
@@ -54,7 +41,7 @@ extension GroupMachine {
                     if matches { names.insert(name) } else { names.remove(name) }
                 }
             } else {
-                guard let all = try? allNames(&compiled) else { continue }
+                guard let all = try? compiled.matches(among: environment.topicNames) else { continue }
                 names = all
             }
             guard names != known else { continue }

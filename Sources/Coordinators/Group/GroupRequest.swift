@@ -123,7 +123,7 @@ extension TxnOffsetCommitRequest {
         TxnOffsetCommitResponse(
             topics: topics.map { topic in
                 TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(
-                    name: topic.name,
+                    name: topic.name, topicID: topic.topicID,
                     partitions: topic.partitions.map {
                         TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
                             partitionIndex: $0.partitionIndex, errorCode: code)

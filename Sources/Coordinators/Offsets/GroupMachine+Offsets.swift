@@ -84,9 +84,10 @@ extension GroupMachine {
         let producer = CoordinatorProducer(id: request.producerID, epoch: request.producerEpoch)
         return TxnOffsetCommitResponse(
             topics: request.topics.map { topic in
-                let topicID = topicID(topic.name)
+                // The topic may have been recreated while the transaction was verified.
+                let topicID = topic.topicID == .none ? topicID(topic.name) : topic.topicID
                 return TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(
-                    name: topic.name,
+                    name: topic.name, topicID: topic.topicID,
                     partitions: topic.partitions.map { partition in
                         let index = partition.partitionIndex
                         let committed = CommittedOffset(
@@ -123,7 +124,7 @@ extension GroupMachine {
         if let group = consumerGroups[one.group] { return commitProblem(group, one) }
         guard let group = groups[one.group] else {
             if one.epoch < 0 { return nil }
-            return one.version ?? 0 >= 9 ? .groupIDNotFound : .illegalGeneration
+            return one.isInTransaction || one.version ?? 0 >= 9 ? .groupIDNotFound : .illegalGeneration
         }
         // Allow commits to an empty group by consumers with manual assignment, and by administrators.
         if one.epoch < 0 && group.state == .empty { return nil }

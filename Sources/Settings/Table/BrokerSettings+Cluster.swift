@@ -28,7 +28,7 @@ extension BrokerSettings {
         meaning: "milliseconds that a node waits before it retries a failed Raft request")
     public static let quorumLingerMilliseconds = BrokerSetting<Int>(
         "controller.quorum.append.linger.ms", default: 25, .atLeast(0), .milliseconds,
-        meaning: "milliseconds for which the quorum leader collects records before it syncs them")
+        meaning: "no effect; in Kafka, the time for which the quorum leader collects records for a sync")
     public static let isolationFile = BrokerSetting<String?>(
         "dmq.isolation.file", default: nil,
         meaning: "for testing network partitions: a file with the IDs of nodes from which this"
@@ -83,8 +83,7 @@ extension BrokerSettings {
             + " newest two; -1: no limit")
     public static let metadataIdleMilliseconds = BrokerSetting<Int>(
         "metadata.max.idle.interval.ms", default: 500, .atLeast(0), .milliseconds,
-        meaning: "milliseconds between the no-op records that the leader of an idle quorum with"
-            + " several voters writes; 0: none")
+        meaning: "no effect; in Kafka, the time between the no-op records of an idle quorum")
     public static let replicaLagMilliseconds = BrokerSetting<Int64>(
         "replica.lag.time.max.ms", default: 10_000, .atLeast(1), .milliseconds,
         meaning: "a follower that has not caught up with the leader's log end for this many"
@@ -117,7 +116,7 @@ extension BrokerSettings {
             + " `replica.fetch.wait.max.ms`")
     public static let replicaFetchers = BrokerSetting<Int>(
         "num.replica.fetchers", default: 1, .integers(1...1024),
-        meaning: "the number of connections over which a follower fetches from one leader")
+        meaning: "no effect; in Kafka, the number of threads that fetch from one leader")
     public static let replicaSelector = BrokerSetting<String?>(
         "replica.selector.class", default: nil,
         meaning: "the replica from which consumers read: with"

@@ -2,14 +2,14 @@
 extension BrokerSettings {
     public static let keystoreType = BrokerSetting<String>(
         "ssl.keystore.type", default: "JKS",
-        meaning: "the format of the keystore, PEM or PKCS12; with JKS, Kafka's default, dmq"
-            + " detects which of these two the file has")
+        meaning: "the format of the keystore, JKS, PKCS12 or PEM; with JKS, Kafka's default, dmq"
+            + " detects which of them the file has")
     public static let keystoreLocation = BrokerSetting<String?>(
         "ssl.keystore.location", default: nil,
         meaning: "the path of the keystore, a file with the node's certificate, its CA"
             + " certificates and its private key")
     public static let keystorePassword = BrokerSetting<SettingSecret?>(
-        "ssl.keystore.password", default: nil, meaning: "the password of a PKCS12 keystore")
+        "ssl.keystore.password", default: nil, meaning: "the password of a JKS or PKCS12 keystore")
     public static let keystoreKey = BrokerSetting<SettingSecret?>(
         "ssl.keystore.key", default: nil,
         meaning: "the node's private key as PEM text, instead of a keystore file")
@@ -27,7 +27,7 @@ extension BrokerSettings {
         meaning: "the path of the truststore, a file with the certificates of trusted CAs; without"
             + " a truststore, the system's CAs are trusted")
     public static let truststorePassword = BrokerSetting<SettingSecret?>(
-        "ssl.truststore.password", default: nil, meaning: "the password of a PKCS12 truststore")
+        "ssl.truststore.password", default: nil, meaning: "the password of a JKS or PKCS12 truststore")
     public static let truststoreCertificates = BrokerSetting<SettingSecret?>(
         "ssl.truststore.certificates", default: nil,
         meaning: "the certificates of trusted CAs as PEM text, instead of a truststore file")
@@ -57,7 +57,8 @@ extension BrokerSettings {
         introduction: """
             For SSL and SASL_SSL listeners, and for connections to such listeners of other nodes; see
             [Security](security.md). To set a key for a single listener, prefix it with `listener.name.NAME.`,
-            with the name in lower case. The node reloads changed files while it runs.
+            with the name in lower case. The node reloads changed files while it runs. With the prefix, the
+            locations and types of the stores are *per-broker*.
             """,
         settings: tlsSettings)
 

@@ -1,15 +1,14 @@
-/// Settings that are validated but have no effect yet. Setting one causes a warning. A tidy test checks that
-/// the list has exactly the settings that no code reads.
+/// Settings of Kafka that do not apply to dmq's design. Unlike an `UnservedKey` they are validated and
+/// reported, because programs read them. Setting one causes a warning. A tidy test checks that the list has
+/// exactly the settings that no code reads.
 enum IdleSettings {
-    static let reason = "nothing uses it yet"
-
-    static let all: [SettingDescriptor] = [
-        BrokerSettings.quorumLingerMilliseconds.descriptor,
-        BrokerSettings.metadataIdleMilliseconds.descriptor,
-        BrokerSettings.replicaFetchers.descriptor,
+    private static let reasons = [
+        BrokerSettings.quorumLingerMilliseconds.descriptor.name: "the quorum's leader syncs without a delay",
+        BrokerSettings.metadataIdleMilliseconds.descriptor.name: "an idle quorum writes no records",
+        BrokerSettings.replicaFetchers.descriptor.name:
+            "each lane fetches for its own partitions; dmq.lanes says how many",
     ]
 
-    private static let names = Set(all.map(\.name))
-
-    static func contains(_ setting: SettingDescriptor) -> Bool { names.contains(setting.name) }
+    /// Why a setting has no effect; nil if it has one.
+    static func reason(_ setting: SettingDescriptor) -> String? { reasons[setting.name] }
 }

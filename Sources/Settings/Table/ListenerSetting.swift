@@ -4,6 +4,12 @@ enum ListenerSetting {
     static let prefix = "listener.name."
     /// The key of the JAAS entry, which lists a mechanism's users and the node's own credentials.
     static let loginConfiguration = "sasl.jaas.config"
+    /// The keys that can be changed for a listener while its broker runs. Passwords and private keys cannot,
+    /// because the metadata log would carry them to every node and backup.
+    static let dynamicKeys = [
+        BrokerSettings.keystoreLocation.name, BrokerSettings.keystoreType.name,
+        BrokerSettings.truststoreLocation.name, BrokerSettings.truststoreType.name,
+    ]
 
     private static let ofListeners =
         [
@@ -32,7 +38,9 @@ enum ListenerSetting {
             ListenerName(settingText: String(rest[..<dot])) != nil
         else { return nil }
         let key = rest[rest.index(after: dot)...]
-        if let found = ofListeners.first(where: { $0.name == key }) { return found.named(name) }
+        if let found = ofListeners.first(where: { $0.name == key }) {
+            return found.named(name, updateMode: dynamicKeys.contains(found.name) ? .perBroker : nil)
+        }
         for mechanism in mechanisms where key.hasPrefix(mechanism + ".") {
             let own = key.dropFirst(mechanism.count + 1)
             let settings = ofMechanisms + (mechanism == "oauthbearer" ? BrokerSettings.tokens.settings : [])

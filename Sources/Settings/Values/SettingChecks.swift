@@ -39,6 +39,15 @@ extension SettingValues {
     ) throws(SettingError) -> CheckedSettings {
         for entry in entries {
             guard let descriptor = SettingTable.descriptor(entry.key, .broker) else { continue }
+            // Neither of these needs the restart that `readOnly` advises.
+            if let reason = IdleSettings.reason(descriptor) {
+                throw .conflict("\(entry.key) is not applicable: \(reason)")
+            }
+            if ListenerSetting.dynamicKeys.contains(entry.key) {
+                throw .conflict(
+                    "\(entry.key) is changed for one listener of one broker;"
+                        + " set listener.name.NAME.\(entry.key)")
+            }
             if descriptor.updateMode == .readOnly { throw .readOnly(name: entry.key) }
             if descriptor.updateMode == .perBroker && target == .allBrokers {
                 throw .perBrokerOnly(name: entry.key)

@@ -39,8 +39,8 @@ extension SettingValues {
                 case .ignored(let reason):
                     result.warnings.append(SettingWarning(name: name, reason: reason))
                 case .setting(let descriptor):
-                    if IdleSettings.contains(descriptor) {
-                        result.warnings.append(SettingWarning(name: name, reason: IdleSettings.reason))
+                    if let reason = IdleSettings.reason(descriptor) {
+                        result.warnings.append(SettingWarning(name: name, reason: reason))
                     }
                     result.values[name] = try descriptor.text(fromCommandLine: value)
                 }

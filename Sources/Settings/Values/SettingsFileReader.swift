@@ -50,7 +50,7 @@ struct SettingsFileReader {
             switch try SettingTable.meaning(of: name, value: property.value, .broker, inFile: true) {
             case .ignored(let reason): warn(.ignored, name, property, reason)
             case .setting(let descriptor):
-                if IdleSettings.contains(descriptor) { warn(.ignored, name, property, IdleSettings.reason) }
+                if let reason = IdleSettings.reason(descriptor) { warn(.ignored, name, property, reason) }
                 result.values[name] = try value(of: descriptor, property)
             }
         } catch {

@@ -39,6 +39,11 @@ extension SettingValues {
         return result
     }
 
+    /// The full keys with which the stores of a listener can be changed while its broker runs.
+    public static func storeNames(listener: String) -> [String] {
+        ListenerSetting.dynamicKeys.map { ListenerSetting.name($0, listener: listener) }
+    }
+
     /// `ssl.client.auth` of a listener. As in Kafka, a SASL_SSL listener ignores the general setting, because
     /// SASL already identifies its clients.
     public func clientCertificates(

@@ -196,7 +196,11 @@ struct LiveRequest {
                 return TxnOffsetCommitRequest(
                     transactionalID: producer.name, groupID: producer.name, producerID: producer.id,
                     producerEpoch: producer.epoch,
-                    topics: [.init(name: "events", partitions: [.init(committedMetadata: nil)])])
+                    topics: [
+                        .init(
+                            name: "events", topicID: node.eventsID,
+                            partitions: [.init(committedMetadata: nil)])
+                    ])
             },
             LiveRequest { node, _ in
                 let producer = try Producer(node)

@@ -12,9 +12,9 @@ import Transport
 /// that nodes do not serve.
 private final class SecondCounter: LaneService {
     static let apis = [
-        ServedAPI(0...0, .everyone) { (_: ControllerRegistrationRequest, context) in
+        ServedAPI(0...0, .everyone) { (_: DeleteShareGroupOffsetsRequest, context) in
             let seconds = context.broker.service(SecondCounter.self).seconds
-            context.respond(ControllerRegistrationResponse(errorMessage: "\(seconds)"))
+            context.respond(DeleteShareGroupOffsetsResponse(errorMessage: "\(seconds)"))
         }
     ]
 
@@ -61,7 +61,7 @@ struct LaneServiceTests {
         let socket = try Socket.connect(port: node.listeners[0].address.port)
         var writer = MessageWriter()
         try writer.writeRequest(
-            ControllerRegistrationRequest(), version: 0, correlationID: 1, clientID: "test")
+            DeleteShareGroupOffsetsRequest(), version: 0, correlationID: 1, clientID: "test")
         try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
         let buffer = IOBuffer(byteCount: 256)
         var count = 0
@@ -71,8 +71,8 @@ struct LaneServiceTests {
             count += more
         }
         let frame = buffer.bytes.extracting(4..<count)
-        let header = try ResponseHeader(parsing: frame, apiKey: .controllerRegistration, version: 0)
-        return try ControllerRegistrationResponse(decoding: frame, version: 0, from: header.bodyPosition)
+        let header = try ResponseHeader(parsing: frame, apiKey: .deleteShareGroupOffsets, version: 0)
+        return try DeleteShareGroupOffsetsResponse(decoding: frame, version: 0, from: header.bodyPosition)
             .errorMessage
     }
 
@@ -85,7 +85,7 @@ struct LaneServiceTests {
             simulation.schedule(after: milliseconds * 1_000_000) {
                 let client = simulation.clients[0]
                 client.process.run {
-                    client.ask(ControllerRegistrationRequest(), 0...0, of: 1) { answer in
+                    client.ask(DeleteShareGroupOffsetsRequest(), 0...0, of: 1) { answer in
                         answers.append(answer?.body.errorMessage.flatMap { Int($0) } ?? -1)
                     }
                 }

@@ -40,6 +40,9 @@ public struct TopicPattern {
     private static let emissionLimit = 20_000
     /// The maximum number of cached DFA states. The cache is cleared when it is full.
     private static let stageLimit = 400
+    /// The maximum number of steps for matching a list of names. This many steps take about 0.1 seconds. A
+    /// typical name takes a few dozen steps.
+    private static let costLimit = 20_000_000
 
     public init(_ pattern: String) throws(PatternError) {
         let node = try PatternParser.parse(pattern)
@@ -110,13 +113,26 @@ public struct TopicPattern {
     // MARK: Matching
 
     /// Whether the whole name matches.
-    public mutating func matches(_ name: String) -> Bool {
+    public mutating func matches(_ name: String) -> Bool { matches(name, costLimit: .max) }
+
+    /// The names that match. Throws if that takes too many steps.
+    public mutating func matches(among names: some Sequence<String>) throws(PatternError) -> NameSet {
+        var result: NameSet = []
+        for name in names {
+            if matches(name, costLimit: Self.costLimit) { result.insert(name) }
+            if cost > Self.costLimit { throw .tooCostly }
+        }
+        return result
+    }
+
+    /// Gives up at the limit, which a single transactional ID is long enough to exceed.
+    private mutating func matches(_ name: String, costLimit: Int) -> Bool {
         var stage = first
         for byte in name.utf8 {
             let next = stages[Int(stage)].next[Int(byte)]
             stage = next >= 0 ? next : step(stage, byte)
             cost += 1
-            if stages[Int(stage)].instructions.isEmpty { return false }
+            if stages[Int(stage)].instructions.isEmpty || cost > costLimit { return false }
         }
         return stages[Int(stage)].isEnd
     }
