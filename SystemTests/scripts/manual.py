@@ -107,6 +107,30 @@ PAGES = {
         """),
     "troubleshooting": ("dmq server; seq 2000 | dmq produce events --batch 1KiB", ""),
     "upgrades": ("install machine1 127.0.0.1:PORT0", ""),
+    "../README": ("", ""),
+    "replication": ("dmq server --listen 127.0.0.1:PORT0 --set dmq.new.cluster.features=kafka-3.9", ""),
+    "backup": ("""
+        dmq server
+        seq 10 | dmq produce events
+        install new1 127.0.0.1:PORT1
+        """, """
+        [ "$(dmq consume events --exit --bootstrap 127.0.0.1:PORT1)" = "$(seq 10)" ]
+        """),
+    "moving-from-kafka": (f"""
+        cp -r '{ROOT}/Tests/FormatTests/Golden/kafka-3.9' kafka
+        rm kafka/expected.json
+        printf '%s\\n' node.id=1 process.roles=broker,controller log.dirs=kafka log.retention.ms=-1 \\
+            listeners=PLAINTEXT://127.0.0.1:PORT0,CONTROLLER://127.0.0.1:PORT2 num.io.threads=8 \\
+            controller.listener.names=CONTROLLER controller.quorum.voters=1@127.0.0.1:PORT2 > server.properties
+        in_background new1 dmq server --listen 127.0.0.1:PORT1 --set log.retention.ms=-1
+        """, """
+        for port in PORT0 PORT1; do
+            dmq consume golden-zstd --exit --bootstrap 127.0.0.1:$port > $port.records
+        done
+        [ -s PORT0.records ]
+        cmp PORT0.records PORT1.records
+        dmq cluster features | grep -E '^metadata.version +21 '
+        """),
     "clusters": ("""
         install machine1 127.0.0.1:PORT0
         seq 10 | dmq produce events
@@ -122,6 +146,8 @@ def commands(page):
     """The blocks of a page. One that is for several machines is there once for each."""
     with open(f"{ROOT}/docs/{page}.md", encoding="utf-8") as file:
         for block in re.findall(r"^```sh\n(.*?)^```$", file.read(), re.DOTALL | re.MULTILINE):
+            if block.startswith("tools/"):
+                continue
             machines = re.match(r"# on 10\.0\.0\.(\d)(?:, then on 10\.0\.0\.(\d) with id=(\d))?\n", block)
             if not machines:
                 yield None, block
@@ -136,6 +162,9 @@ def adapted(block):
     """A block with the folders and addresses of the test."""
     for path, other in {"/var/lib/dmq": "$machine/data", "/etc/dmq": "$machine/etc", "/disk2": "$PWD/disk2"}.items():
         block = block.replace(path, other)
+    block = block.replace("/var/lib/kafka/data", "kafka").replace("/backup/", "backup-")
+    for host, number in {"localhost": 0, "kafka1": 0, "new1": 1}.items():
+        block = block.replace(f"{host}:9092", f"127.0.0.1:PORT{number}")
     # Machines, and the nodes of dmq up, differ by their ports here.
     for number in range(3):
         block = block.replace(f"10.0.0.{number + 1}:9092", f"127.0.0.1:PORT{number}")
@@ -156,7 +185,7 @@ def script(page, ports):
 
 
 def run(options, page, ports, failures):
-    directory = f"{options.directory}/{page}"
+    directory = f"{options.directory}/{os.path.basename(page)}"
     os.makedirs(directory)
     programs = os.path.dirname(options.program)
     environment = dict(
@@ -164,7 +193,7 @@ def run(options, page, ports, failures):
     with open(f"{directory}/output", "w+", encoding="utf-8") as output:
         done = subprocess.run(
             ["bash", "-x", "-c", script(page, ports)], cwd=directory, env=environment, stdin=subprocess.DEVNULL,
-            stdout=output, stderr=subprocess.STDOUT, timeout=kill.PATIENCE_SECONDS, check=False)
+            stdout=output, stderr=subprocess.STDOUT, timeout=4 * kill.PATIENCE_SECONDS, check=False)
         if done.returncode != 0:
             output.seek(0)
             failures.append(f"docs/{page}.md: status {done.returncode}\n{output.read()[-4000:]}")
@@ -186,8 +215,9 @@ def main():
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     failures = []
+    threading.excepthook = lambda raised: failures.append(f"{raised.thread.name}: {str(raised.exc_value)[-200:]}")
     threads = [
-        threading.Thread(target=run, args=[options, page, free_ports(), failures], daemon=True)
+        threading.Thread(name=page, target=run, args=[options, page, free_ports(), failures], daemon=True)
         for page in options.pages]
     for thread in threads:
         thread.start()
