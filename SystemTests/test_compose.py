@@ -118,7 +118,19 @@ def test_the_secrets_folder_of_the_apache_image(system, host):
     assert "sesame" not in node.log()
 
 
-def test_a_node_for_the_bitnami_image_keeps_its_data_in_that_volume(system, host):
+@pytest.mark.parametrize("folder", ["/mnt/shared/config", "/bitnami/kafka/config"])
+def test_a_mounted_file_that_is_not_read_is_named(host, folder):
+    node = host.add("kafka")
+    node.mounts[folder] = host.volume({"server.properties": b"num.partitions=3\n"})
+    remedy = f"server --config {folder}/server.properties"
+    node.start()
+    node.wait_until_healthy()
+    assert remedy in node.log()
+    assert "is not read" not in node.run("dmq", *remedy.split(), "--check").output
+
+
+@pytest.mark.parametrize("point, data", [("/bitnami/kafka", "data"), ("/bitnami", "kafka/data")])
+def test_a_node_for_the_bitnami_image_keeps_its_data_in_that_volume(system, host, point, data):
     environment = [
         "ALLOW_PLAINTEXT_LISTENER=yes",
         "KAFKA_CFG_NODE_ID=0",
@@ -128,8 +140,8 @@ def test_a_node_for_the_bitnami_image_keeps_its_data_in_that_volume(system, host
         "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093",
         "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092",
     ]
-    service = {"image": "dmq", "environment": environment, "volumes": ["./absent:/bitnami/kafka"]}
+    service = {"image": "dmq", "environment": environment, "volumes": [f"./absent:{point}"]}
     node = up(host, written(system, {"queue": service}))["queue"]
     create_topic(node)
     exchange(host.add("client"), "queue:9092", "events")
-    assert (node.mounts["/bitnami/kafka"] / "data/events-0").is_dir()
+    assert (node.mounts[point] / data / "events-0").is_dir()

@@ -75,7 +75,9 @@ struct ServerSettings {
             options + Array(SettingsReview(file: file).values.texts(in: .file).keys)
         }
         let isIgnored = !readsEnvironment || command.flag(Self.ignoreEnvironment)
-        environment = EnvironmentSettings(isIgnored ? [:] : ProcessEnvironment.all, givenKeys: givenKeys())
+        environment = EnvironmentSettings(
+            isIgnored ? [:] : ProcessEnvironment.all, reportsMountedFiles: !isIgnored && file == nil,
+            givenKeys: givenKeys())
         defaultDirectory = command.textIfGiven("default-data-dir").flatMap { path in
             givenKeys().contains { Self.directoryKeys.contains($0) } ? nil : path
         }

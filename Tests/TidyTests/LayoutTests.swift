@@ -59,9 +59,11 @@ func foreignPathFaults(_ files: [ProjectFile]) -> [Fault] {
     // Put together here so that this file does not contain them.
     let folders = ["wo" + "rk", "ho" + "me", "ro" + "ot", "Us" + "ers", "opt/sw" + "ift", "mn" + "t"]
     let patterns = folders.map { "/" + $0 + "/" }
+    // Every container of the apache/kafka image has this one.
+    let imagePath = "/mnt/shared/config"
     return files.filter { patterns.contains(where: ($0.text ?? "").holds) }.flatMap { file in
         file.lines.enumerated().compactMap { number, line in
-            patterns.first(where: line.holds).map {
+            patterns.first(where: String(line).replacing(imagePath, with: "").holds).map {
                 Fault(path: file.path, line: number + 1, message: "\($0) is a path of one machine only")
             }
         }

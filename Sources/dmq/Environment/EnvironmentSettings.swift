@@ -17,11 +17,13 @@ struct EnvironmentSettings {
         (SettingTable.brokerSettings + SettingTable.topicSettings).map { $0.synonyms.map(\.name) }
         + [[BrokerSettings.logDirectories.name, BrokerSettings.logDirectory.name]]
 
-    /// - Parameter givenKeys: the keys in the node's file and options.
-    init(_ environment: [String: String], givenKeys: @autoclosure () -> [String]) {
+    /// - Parameters:
+    ///   - reportsMountedFiles: whether to warn of files that Kafka's images would read.
+    ///   - givenKeys: the keys in the node's file and options.
+    init(_ environment: [String: String], reportsMountedFiles: Bool, givenKeys: @autoclosure () -> [String]) {
         let image = ImageVariables(environment)
         clusterID = image.clusterID
-        warnings = image.warnings
+        warnings = image.warnings + (reportsMountedFiles ? ImageVariables.mountedFileWarnings() : [])
         if image.variables.isEmpty { return }
         let given = givenKeys()
         var chosen: [SettingVariable] = []

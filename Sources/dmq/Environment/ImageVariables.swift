@@ -16,7 +16,12 @@ struct ImageVariables {
     /// Not `KAFKA_CLUSTER_ID`: the apache/kafka image ignores it, so nodes may have any values there.
     private static let idNames = ["DMQ_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "CLUSTER_ID"]
     private static let secretsPath = "/etc/kafka/secrets/"
-    private static let bitnamiVolumePath = "/bitnami/kafka"
+    /// Volumes are mounted here or at `kafka` below it. An empty folder of the host here hides the latter.
+    private static let bitnamiVolumePath = "/bitnami"
+    /// Where the images take a mounted file of settings from.
+    private static let mountedFilePaths = [
+        "/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
+    ]
 
     /// Variables that name a file in `secretsPath`.
     private static let storeKeys = [
@@ -45,6 +50,15 @@ struct ImageVariables {
                 warnings.append("\(name) is ignored: \(ClusterIdentity.form)")
             }
         }
+    }
+
+    /// For a node without `--config`. A mounted file may have its access control, or its log directories.
+    static func mountedFileWarnings() -> [String] {
+        mountedFilePaths.filter(exists).map { "\($0) is not read; use the command: server --config \($0)" }
+    }
+
+    private static func exists(_ path: String) -> Bool {
+        (try? PosixFileSystem().attributes(of: path)) != nil
     }
 
     private mutating func read(_ name: String, _ value: String) {
@@ -95,11 +109,11 @@ struct ImageVariables {
                         value: listeners.joined(separator: ",")))
             }
         }
-        if isBitnami, (try? PosixFileSystem().attributes(of: Self.bitnamiVolumePath)) != nil {
+        if isBitnami, Self.exists(Self.bitnamiVolumePath) {
             result.append(
                 SettingVariable(
                     name: "KAFKA_CFG_*", convention: .bitnami, key: BrokerSettings.logDirectories.name,
-                    value: Self.bitnamiVolumePath + "/data"))
+                    value: Self.bitnamiVolumePath + "/kafka/data"))
         }
         return result
     }
