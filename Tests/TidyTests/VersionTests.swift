@@ -1,5 +1,19 @@
 import Testing
 
+private func recordedCommits(_ files: [ProjectFile]) -> Set<Substring> {
+    Set(files.filter { $0.path.hasPrefix("SystemTests/Released/") }.map { $0.path.split(separator: "/")[2] })
+}
+
+/// Lines of the manual that name a release by its commit, except in the table of releases.
+func commitFaults(_ files: [ProjectFile]) -> [Fault] {
+    let commits = recordedCommits(files).map { String($0) }
+    return files.filter { $0.path == "README.md" || $0.path.hasPrefix("docs/") }.flatMap { file in
+        proseLines(of: file)
+            .filter { commits.contains(where: $0.text.holds) && !$0.text.contains(/^\| \d+\.[0-9.]+ \| `/) }
+            .map { Fault(path: file.path, line: $0.line, message: "name the release by its version") }
+    }
+}
+
 /// Recorded releases that docs/upgrades.md does not list, and listed ones that `--version` could not tell
 /// from this build.
 func versionFaults(_ files: [ProjectFile]) -> [Fault] {
@@ -8,10 +22,7 @@ func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     let (source, page) = ("Sources/Base/Release.swift", "docs/upgrades.md")
     let current = text(source).firstMatch(of: /version = "([0-9.]+)"/)?.1 ?? ""
     let listed = text(page).matches(of: /(?m)^\| ([0-9.]+) \| `([0-9a-f]+)` \|/)
-    let recorded = files.filter { $0.path.hasPrefix("SystemTests/Released/") }.map {
-        $0.path.split(separator: "/")[2]
-    }
-    let unlisted = Set(recorded).subtracting(listed.map(\.2)).sorted().map {
+    let unlisted = recordedCommits(files).subtracting(listed.map(\.2)).sorted().map {
         Fault(path: page, line: 0, message: "add release \($0) to the table of releases")
     }
     return unlisted
@@ -25,6 +36,16 @@ func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func version() {
         #expect(Repository.files.contains { $0.path.hasPrefix("SystemTests/Released/") })
         expectNone(versionFaults(Repository.files))
+    }
+
+    @Test("the manual names releases by their versions")
+    func commits() {
+        expectNone(commitFaults(Repository.files))
+        let files = [
+            ProjectFile(path: "docs/upgrades.md", text: "| 0.9.0 | `abc` | first |\nsince abc\nsince 0.9.0"),
+            ProjectFile(path: "SystemTests/Released/abc/expected.json", text: ""),
+        ]
+        #expect(commitFaults(files).map(\.line) == [2])
     }
 
     @Test("a version that is released already, and a release without a version, are found")
