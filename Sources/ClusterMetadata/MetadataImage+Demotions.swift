@@ -21,7 +21,7 @@ extension MetadataImage {
 
     /// The replicas of a partition that may not join its in-sync replicas, because they would be taken out
     /// again at once.
-    /// - Parameter minimum: the partition's effective `min.insync.replicas`.
+    /// - Parameter minimum: the topic's `min.insync.replicas`.
     public func barredReplicas(of partition: PartitionImage, minimum: Int) -> [Int32] {
         let inSync = partition.inSyncReplicas
         if inSync.count == partition.replicas.count { return [] }

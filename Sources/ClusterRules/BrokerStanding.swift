@@ -7,6 +7,8 @@ public enum ReplicaCondition: Comparable, Sendable {
 
     /// The replicas that stay in sync. A demoted replica leaves only if `minimum` others are in a better
     /// condition: otherwise writes would stop, or be as slow as before.
+    /// - Parameter minimum: `min.insync.replicas` as it is set. A partition that grows from one replica needs
+    ///   fewer for writes, but a mere suspicion must not leave it with a single copy.
     public static func keptInSync(
         _ replicas: [Int32], minimum: Int, _ condition: (Int32) -> ReplicaCondition
     ) -> [Int32] {

@@ -69,7 +69,8 @@ public struct DemotionJudge: Sendable {
         reports.filter { $0.value.unreachablePeers.contains(brokerID) }.keys.sorted()
     }
 
-    /// Returns the demotions that have to change.
+    /// Returns the demotions that have to change, in the order in which to carry them out: brokers that may
+    /// be dead come first, so that none of them is left as the last in-sync replica.
     ///
     /// - Parameters:
     ///   - brokers: all that are active.
@@ -93,7 +94,7 @@ public struct DemotionJudge: Sendable {
         let before = wellSince
         wellSince = [:]
         var verdicts: [Verdict] = []
-        for broker in brokers {
+        for broker in brokers.filter(mayBeDead) + brokers.filter({ !mayBeDead($0) }) {
             var entries = faults(
                 of: broker, isUnreachable: unreachable.contains { $0.broker.id == broker.id })
             let faulty = Set(entries.map(\.directory))
@@ -116,6 +117,10 @@ public struct DemotionJudge: Sendable {
         }
         return verdicts
     }
+
+    /// A node that has restarted fetches metadata and so is not quiet, but sends no heartbeat for the
+    /// registration of its previous process.
+    private func mayBeDead(_ broker: Broker) -> Bool { broker.isQuiet || reports[broker.id] == nil }
 
     private func faults(of broker: Broker, isUnreachable: Bool) -> [BrokerStanding.Entry] {
         let troubles = (reports[broker.id]?.diskTroubles ?? [:]).sorted { $0.key.rawValue < $1.key.rawValue }
@@ -149,7 +154,7 @@ public struct DemotionJudge: Sendable {
         var suspects: [Suspect] = []
         // Each round removes at least one link.
         while !links.isEmpty {
-            let ranked = brokers.compactMap { broker in Self.blame(broker, links).map { (broker, $0) } }
+            let ranked = brokers.compactMap { broker in blame(broker, links).map { (broker, $0) } }
             guard let (broker, _) = ranked.max(by: { $0.1.lexicographicallyPrecedes($1.1) }) else { break }
             let witnesses = Set(links.compactMap { $0.otherEnd(of: broker.id) })
             suspects.append(Suspect(broker: broker, isAgreed: broker.isQuiet || witnesses.count > 1))
@@ -159,14 +164,14 @@ public struct DemotionJudge: Sendable {
     }
 
     /// The evidence against a broker, strongest first; nil if it is on no broken link.
-    private static func blame(_ broker: Broker, _ links: [Link]) -> [Int]? {
+    private func blame(_ broker: Broker, _ links: [Link]) -> [Int]? {
         let others = Set(links.compactMap { $0.otherEnd(of: broker.id) })
         if others.isEmpty { return nil }
         let isDemoted = broker.standing.entries.contains { $0.demotion == .unreachable }
         // Of the two ends of one link the accused is demoted: it can still follow the other, but not lead it.
         let accusations = links.count { $0.peer == broker.id }
         return [
-            broker.isQuiet ? 1 : 0, others.count, isDemoted ? 1 : 0, accusations,
+            broker.isQuiet ? 1 : 0, mayBeDead(broker) ? 1 : 0, others.count, isDemoted ? 1 : 0, accusations,
             Int(broker.standing.faultCount), Int(broker.id),
         ]
     }

@@ -115,6 +115,28 @@ struct DemotionJudgeTests {
         #expect(court.condition(1) == .onProbation)
     }
 
+    @Test("a new controller does not blame the first broker that reports for the silence of the others")
+    func firstReport() {
+        var court = Court(brokers: 4)
+        court.judge = DemotionJudge()
+        court.judge.note(FaultReport(unreachablePeers: [1, 3, 4]), of: 2)
+        court.pass(seconds: 0)
+        #expect(court.faulty.isEmpty)
+        for id: Int32 in [2, 3, 4] { court.judge.note(FaultReport(unreachablePeers: [1]), of: id) }
+        court.pass(seconds: 0)
+        #expect(court.faulty == [1])
+    }
+
+    @Test("a broker that may be dead is demoted before one that is alive")
+    func order() {
+        var judge = DemotionJudge()
+        let disk = DirectoryID(UniqueID(high: 9, low: 1))
+        judge.note(FaultReport(unreachablePeers: [2], diskTroubles: [disk: .slow]), of: 1)
+        let brokers = [1, 2].map { DemotionJudge.Broker(id: $0, isQuiet: $0 == 2, standing: .init()) }
+        let verdicts = judge.review(brokers, now: .zero, patience: .seconds(1), probation: .seconds(20))
+        #expect(verdicts.map(\.brokerID) == [2, 1])
+    }
+
     @Test("a disk in trouble affects its own replicas only")
     func disk() {
         let (bad, good) = (DirectoryID(UniqueID(high: 9, low: 1)), DirectoryID(UniqueID(high: 9, low: 2)))

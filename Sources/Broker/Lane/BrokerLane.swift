@@ -348,8 +348,7 @@ final class BrokerLane: @unchecked Sendable {
         assignment.topicNumber = topicNumber
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
         if image.leader == core.nodeID, core.peerView.honorsDemotions {
-            assignment.barredReplicas = core.metadata.barredReplicas(
-                of: image, minimum: assignment.neededInSyncReplicas)
+            assignment.barredReplicas = core.metadata.barredReplicas(of: image, minimum: configured)
         }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)

@@ -209,8 +209,7 @@ public struct AlterPartition: ControllerCommand {
         _ change: Change, _ partition: PartitionImage, _ rules: ReplicationRules.Topic, _ image: MetadataImage
     ) throws(CommandRefusal) {
         if change.report != nil { return }
-        let minimum = partition.minimumInSyncReplicas(rules.minimumInSyncReplicas)
-        let barred = image.barredReplicas(of: partition, minimum: minimum)
+        let barred = image.barredReplicas(of: partition, minimum: rules.minimumInSyncReplicas)
         if let id = barred.first(where: change.inSyncReplicas.keys.contains) {
             throw CommandRefusal(.ineligibleReplica, "broker \(id) is demoted")
         }

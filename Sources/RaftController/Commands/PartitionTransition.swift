@@ -153,7 +153,7 @@ struct PartitionTransition {
         // No follower can catch up with such a leader. An eligible one takes over, as if it were fenced.
         if inSync.count == 1, condition(inSync[0]) >= .hanging, hasFitEligibleLeader(next) { return [] }
         let kept = ReplicaCondition.keptInSync(
-            inSync.filter(isActive), minimum: minimumInSync(next), condition)
+            inSync.filter(isActive), minimum: rules.minimumInSyncReplicas, condition)
         return inSync.filter { kept.contains($0) || !isActive($0) }
     }
 

@@ -53,6 +53,19 @@ struct DemotionTests {
         #expect(cluster.state == "2: 1 2")
     }
 
+    @Test("a partition that grows from one replica keeps its second copy")
+    func growing() throws {
+        var cluster = try PartitionFixture(replicas: [1], tracksEligibleLeaders: true)
+        _ = try cluster.run(
+            AlterPartitionReassignments([.init(PartitionFixture.place, replicas: [1, 2, 3])]))
+        try cluster.apply(.inSync([1, 2]))
+        try cluster.demote(1)
+        #expect(cluster.partition.leader == 2 && cluster.partition.inSyncReplicas == [1, 2])
+        try cluster.apply(.inSync([2]))
+        try cluster.apply(.inSync([1, 2]))
+        #expect(cluster.partition.inSyncReplicas == [1, 2])
+    }
+
     @Test("replicas that are equally bad all stay in sync, and a worse one leaves")
     func equallyBad() throws {
         var cluster = try PartitionFixture()
