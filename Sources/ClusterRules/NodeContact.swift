@@ -76,15 +76,23 @@ extension Finding {
         let missing = best.missingVoters
         let areStopped = missing.allSatisfy { best.peers[$0] == .refused }
         let state = areStopped ? "not running" : "not answering node \(best.node)"
+        // One broken network is likelier than the silence of all other machines.
+        let isIsolated = best.peers.values.allSatisfy { $0 == .silent }
+        let cause = "\(isIsolated ? "node \(best.node) is cut off, or there is " : "")no majority of voters"
+        let start = "start \(idList("voter", missing))"
+        let remedy: String =
+            if isIsolated {
+                "check its machine and its network, or ask another node; if none answers, \(start)"
+            } else if areStopped {
+                "\(start); if the disks are lost, see dmq help cluster recover-quorum"
+            } else {
+                "\(start), or repair the network"
+            }
         var finding = Finding(
             .broken, .quorum,
-            "no majority of voters: \(idList("voter", missing)) \(missing.count == 1 ? "is" : "are") "
+            "\(cause): \(idList("voter", missing)) \(missing.count == 1 ? "is" : "are") "
                 + "\(state), and \(best.voters.count / 2 + 1) of \(best.voters.count) are needed",
-            remedy: "start \(idList("voter", missing))"
-                + (areStopped
-                    ? "; if the disks are lost, see dmq help cluster recover-quorum"
-                    : ", or repair the network: node \(best.node) may be the one that is cut off"),
-            nodes: missing)
+            remedy: remedy, nodes: missing)
         finding.details = ["topics, settings and leaders cannot change"]
         return finding
     }
