@@ -1,5 +1,8 @@
 """REST: logins, users, ACLs, quotas, transactions and the history, with the permissions of the caller."""
 
+import contextlib
+import http.client
+
 import confluent_kafka
 import pytest
 
@@ -61,6 +64,26 @@ def test_a_session_stands_for_its_user_until_logout_or_a_new_password(broker, ad
     plain.call("DELETE", "login")
     plain.get("users", 401)
     admin.call("DELETE", "login", status=400)
+
+
+def test_a_removed_user_loses_an_open_connection_and_the_session_for_good(broker, admin):
+    alice = {"name": "alice", "password": "secret"}
+    admin.post("users", alice)
+    token = Rest(broker.address, basic("alice")).post("login", status=201)["token"]
+    connection = http.client.HTTPConnection(broker.address, timeout=TIMEOUT_SECONDS)
+
+    def status():
+        connection.request("GET", "/api/v1/groups", headers={"Authorization": f"Session {token}"})
+        response = connection.getresponse()
+        response.read()
+        return response.status
+
+    with contextlib.closing(connection):
+        assert status() == 200
+        admin.call("DELETE", "users/alice")
+        eventually(lambda: status() == 401)
+        admin.post("users", alice)
+        assert status() == 401
 
 
 def test_users_are_added_changed_and_removed(system, admin):

@@ -282,6 +282,7 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
             let milliseconds = try made.logIn(
                 HTTPLogin(authorization), at: node, listener: connection.listener)
             if milliseconds > 0 { made.sessionEnd = moment(afterMilliseconds: milliseconds) }
+            made.recheckTime = moment(afterMilliseconds: NodeConnection.recheckMilliseconds)
         }
         connection.node = made
         return made

@@ -33,8 +33,9 @@ extension AdminServer {
     ) throws(RequestRefusal) {
         if endpoint.isOpen { return }
         var authorization = request.authorization
-        if let token = authorization.flatMap(LoginSessions.token) {
-            let now = timeSource.monotonicNanoseconds()
+        let token = authorization.flatMap(LoginSessions.token)
+        let now = timeSource.monotonicNanoseconds()
+        if let token {
             authorization = logins.withLock {
                 $0.authorization(for: token, listener: connection.listener, now: now)
             }
@@ -45,8 +46,15 @@ extension AdminServer {
             connection.node = nil
             connection.authorization = authorization
         }
+        if let known = connection.node, now >= known.recheckTime { connection.node = nil }
         if request.authorization != nil {
-            _ = try nodeConnection(of: connection)
+            do throws(RequestRefusal) {
+                _ = try nodeConnection(of: connection)
+            } catch {
+                // The session must not come back with a new user of the same name and password.
+                if let token, error.status == 401 { logins.withLock { $0.end(token) } }
+                throw error
+            }
         } else if let node, node.needsLogin(listener: connection.listener) {
             guard node.takesPasswords(listener: connection.listener) else { throw .needsToken }
             throw .unauthorized("This listener needs a user and a password, or a token.")

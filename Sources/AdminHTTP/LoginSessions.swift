@@ -4,8 +4,8 @@ internal import TextFormats
 
 /// The login sessions of a node, in its memory.
 ///
-/// A token stands for the `Authorization` header with which its session began. Each new connection logs in
-/// with that header, so a session ends with its password, its user or its bearer token.
+/// A token stands for the `Authorization` header with which its session began. Connections log in with
+/// that header again and again, so a session ends with its password, its user or its bearer token.
 struct LoginSessions: Sendable {
     private struct Session {
         /// Of the token, so that the time of a comparison reveals nothing about it.

@@ -14,6 +14,12 @@ final class NodeConnection {
     private(set) var lastKey: APIKey?
     /// When the user has to authenticate again, in nanoseconds of the monotonic clock.
     var sessionEnd = UInt64.max
+    /// From this time on, the next HTTP request checks the user's credentials again.
+    var recheckTime = UInt64.max
+
+    /// A browser or proxy keeps its connection open for hours, and a removed user must lose access sooner.
+    /// Checking each request would cost a key derivation each time.
+    static let recheckMilliseconds: Int64 = 5_000
 
     static let clientID = "dmq-rest"
 

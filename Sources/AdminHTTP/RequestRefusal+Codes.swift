@@ -88,7 +88,8 @@ extension RequestRefusal {
         case .throttlingQuotaExceeded: "Try again later, or have the quota raised."
         default:
             code.isRetriable
-                ? "Try again in a moment." : "Change what the message names, then try again."
+                ? "Try again in a moment. If it lasts, dmq cluster health names the cause."
+                : "Change what the message names, then try again."
         }
     }
 

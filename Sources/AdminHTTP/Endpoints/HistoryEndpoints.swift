@@ -39,7 +39,7 @@ enum HistoryEndpoints {
                 SchemaField("produceCount", .count, "produce requests"),
                 SchemaField("produceP50Ms", .orNull(.number), "null without requests"),
                 SchemaField("produceP95Ms", .orNull(.number)), SchemaField("produceP99Ms", .orNull(.number)),
-                SchemaField("lag", .orNull(.count), "of all groups, in records; null: unknown"),
+                SchemaField("lag", .orNull(.count), "of all groups, in offsets; null: unknown"),
                 SchemaField("logBytes", .count, "of all replicas"),
                 SchemaField("diskUsedBytes", .orNull(.count), "of the volumes of the log directories"),
                 SchemaField("diskTotalBytes", .orNull(.count)),

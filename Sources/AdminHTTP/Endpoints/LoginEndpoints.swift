@@ -18,7 +18,7 @@ enum LoginEndpoints {
             .object([
                 SchemaField("token", .text, "for the header Authorization: Session TOKEN, at this listener"),
                 SchemaField("user", .orNull(.text), "null after a login with a bearer token"),
-                SchemaField("expiresAt", .count, "milliseconds since 1970"),
+                SchemaField("expiresAt", .count, "milliseconds since 1970; a bearer token may end sooner"),
             ])
         )
     ]
@@ -28,11 +28,16 @@ enum LoginEndpoints {
         guard let header = call.request.authorization, LoginSessions.token(in: header) == nil else {
             throw .unauthorized("A login needs a user and a password, or a bearer token.")
         }
-        var user: String?
-        if case .password(let name, _) = try HTTPLogin(header) { user = name }
+        // The owner is not the header, which has many spellings.
+        let user: String?
+        let owner: String
+        switch try HTTPLogin(header) {
+        case .password(let name, _): (user, owner) = (name, name)
+        case .token(let text): (user, owner) = (nil, text)
+        }
         let (listener, now) = (call.connection.listener, call.server.timeSource.monotonicNanoseconds())
-        let token = call.server.logins.withLock { [user] in
-            $0.begin(header, owner: user ?? header, listener: listener, now: now)
+        let token = call.server.logins.withLock {
+            $0.begin(header, owner: owner, listener: listener, now: now)
         }
         return HTTPAnswer.json(201) { json in
             json.field("token", token)

@@ -66,10 +66,7 @@ extension BrokerNode {
         var counts: NameDictionary<Int> = [:]
         for topic in image.topics.all {
             counts[topic.name] = topic.partitions.count { partition in
-                let health = PartitionHealth(
-                    hasLeader: partition.leader >= 0, replicaCount: partition.replicas.count,
-                    addingCount: partition.addingReplicas.count, inSyncCount: partition.inSyncReplicas.count,
-                    neededCount: 1)
+                let health = partition.health(minimum: 1)
                 return health.hasLeader && health.isUnderReplicated
             }
         }
