@@ -92,7 +92,8 @@ def check_topic(person):
     change(person, "Add partitions", {"New number": "22"}, "from 2 to 22 partitions", "Add partitions")
     reload(person, "1 to 20 of 22")
     assert person.browser.run("document.querySelector('tbody').offsetHeight") < 20 * 80
-    person.press("Next")
+    person.clicks = 0
+    person.click("Next")
     assert texts(person, "[data-label=Partition]") == ["Partition 20", "Partition 21"]
     person.click("Delete topic")
     person.sees("Read by audit (0 members), billing (0 members).")
