@@ -57,11 +57,17 @@ def check_users(person):
     odd = "a/b?" + MARKUP
     for name in ("alice", odd):
         change(person, "Create user", {"Name": name, "Password": "first"}, f"User:{name}", "Create user")
-    change(person, "Set password: alice", {"New password": "second"}, "next login", "Set password")
     person.sees(odd)
+    change(person, "Set password: alice", {"New password": "second"}, "Clients of alice", "Set password")
     check_looks(person, "users", None)
     change(person, f"Delete: {odd}", {}, "can no longer log in", "Delete user")
     wait_for("the deletion", lambda: texts(person, "[data-label=User]") == ["alice"])
+    # The focus stays with its row when somebody else adds a row above it.
+    person.browser.run(f"{person.find('Delete: alice')}.focus()")
+    person.browser.run("""import('./console/api.js')
+        .then(({ post }) => post('/api/v1/users', { name: 'aaron', password: 'fourth' }))""")
+    person.sees("aaron")
+    assert person.browser.run("document.activeElement.ariaLabel") == "Delete: alice"
     person.press("Create user")
     fill(person, "Name", "alice")
     fill(person, "Password", "third")

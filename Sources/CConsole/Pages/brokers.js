@@ -63,9 +63,11 @@ export function brokersPage(view) {
                 { name: 'Leader', cell: (place) => place.leader < 0 ? tag('none', 'error') : place.leader },
                 { name: 'Replicas', cell: (place) => replicas(place) },
                 { name: 'Actions', className: 'row-actions', cell: (place) => [
-                    h('button', { type: 'button', onclick: () => reassign(place, online, refresh) }, 'Reassign'),
+                    h('button', { type: 'button', 'aria-label': `Reassign: ${place.topic} / ${place.partition}`,
+                        onclick: () => reassign(place, online, refresh) }, 'Reassign'),
                     canElect(place)
-                        && h('button', { type: 'button', onclick: () => elect(place, refresh) }, 'Elect a leader')] },
+                        && h('button', { type: 'button', 'aria-label': `Elect a leader: ${place.topic} / ${place.partition}`,
+                            onclick: () => elect(place, refresh) }, 'Elect a leader')] },
             ], state.partitions.sort((one, other) => urgency(other) - urgency(one)), {
                 label: 'Partitions', pageSize: 15,
                 empty: 'All partitions have a leader, and all of their replicas are in sync.',

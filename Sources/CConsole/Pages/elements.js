@@ -80,7 +80,12 @@ export function show(element, ...content) {
     const fresh = element.cloneNode(false);
     fresh.append(...content.flat(9).filter((child) => child != null && child !== false));
     for (const name of handlers) fresh[name] = element[name];
+    const focused = element.contains(document.activeElement) && document.activeElement.ariaLabel;
     update(element, fresh);
+    // Rows are updated in place, so after an insertion the focused button would act on another row.
+    if (focused && document.activeElement.ariaLabel !== focused) {
+        [...element.querySelectorAll('button')].find((one) => one.ariaLabel === focused)?.focus({ preventScroll: true });
+    }
 }
 
 export function note(kind, message, hint, ...actions) {
