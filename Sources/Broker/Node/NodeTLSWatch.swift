@@ -37,7 +37,7 @@ final class NodeTLSWatch: LaneService, @unchecked Sendable {
         }
 
         func context(for source: TLSKeySource) throws(TLSConfigurationError) -> TLSContext {
-            // A pipe that a request names would block the thread until somebody writes to it.
+            // A pipe that a request names would block the thread until a process writes to it.
             for (path, file) in zip(properties.paths, files)
             where file?.byteCount == 0 && !source.properties.paths.contains(path) {
                 throw TLSConfigurationError(

@@ -71,7 +71,10 @@ struct KeystoreChange: Sendable {
         }
     }
 
-    private func refuse(_ reason: String) {
+    private func refuse(_ fullReason: String) {
+        // It quotes a path from the request, and must still fit into a string of the protocol.
+        let maximumByteCount = 1_000
+        let reason = String(decoding: fullReason.utf8.prefix(maximumByteCount), as: UTF8.self)
         context.note("settings not changed", CommandRefusal(.invalidConfig, reason))
         if context.header.rawAPIKey == APIKey.alterConfigs.rawValue {
             return context.respond(

@@ -5,10 +5,11 @@ extension WebRequest {
     /// Trusts the authorities in a PEM, JKS or PKCS#12 file, if there is one. Reads it: not for lanes.
     mutating func useTruststore(_ path: String?, password: String?) throws(TokenError) {
         authorities = path
-        var values: [String: TLSProperties.Value] = [:]
-        for (name, text) in [("ssl.truststore.location", path), ("ssl.truststore.password", password)] {
-            values[name] = text.map { TLSProperties.Value(name: name, text: $0) }
-        }
+        let (location, secret) = ("ssl.truststore.location", "ssl.truststore.password")
+        let values = [
+            location: TLSProperties.Value(name: location, text: path ?? ""),
+            secret: TLSProperties.Value(name: secret, text: password ?? ""),
+        ]
         // libcurl reports a file that it cannot read, and does not need it for plain HTTP.
         guard let store = try? TLSProperties(values).truststore() else { return }
         // Older versions of libcurl take certificates only from files.
