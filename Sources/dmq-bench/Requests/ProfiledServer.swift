@@ -9,10 +9,11 @@ final class ProfiledServer {
     private var dumpCount = 0
 
     /// One lane, so that no work is handed from one to another by chance; and epoll, because valgrind does
-    /// not know all of io_uring. Plans of the balancer and probes of the disk would count as requests' work.
+    /// not know all of io_uring. Plans of the balancer, probes of the disk and samples for the console's
+    /// charts would count as requests' work.
     private static let settings = [
         "dmq.lanes=1", "dmq.io.back.end=epoll", "dmq.log.level=error", "dmq.balancer.enable=false",
-        "dmq.disk.timeout.ms=3600000",
+        "dmq.disk.timeout.ms=3600000", "dmq.http.enabled=false",
     ]
     /// Periodic work that visits all partitions. On a slow machine it would begin during the run, and count
     /// towards the requests of that moment.
