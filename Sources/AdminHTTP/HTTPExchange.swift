@@ -104,9 +104,9 @@ final class HTTPExchange: @unchecked Sendable {
         MHD_lookup_connection_value(call.connection, .HEADER_KIND, name).map { String(cString: $0) }
     }
 
-    /// Whether the head says that a body follows.
+    /// Whether the head says that a body follows. Some proxies send a length of 0 with each GET.
     static func announcesBody(_ call: dmq_http_call) -> Bool {
-        header("Content-Length", call) != nil || header("Transfer-Encoding", call) != nil
+        (header("Content-Length", call) ?? "0") != "0" || header("Transfer-Encoding", call) != nil
     }
 
     var request: HTTPRequest {

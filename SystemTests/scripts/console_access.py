@@ -30,7 +30,7 @@ def start_proxy(address):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             broker = http.client.HTTPConnection(address)
             headers = {**self.headers, "Host": address, "Connection": "close"}
-            broker.request(self.command, self.path.removeprefix(PREFIX), body or None, headers)
+            broker.request(self.command, self.path.removeprefix(PREFIX), body, headers)
             response = broker.getresponse()
             self.send_response_only(response.status)
             for name, value in response.getheaders():
