@@ -108,7 +108,8 @@ let moduleRules: [ModuleRule] = [
             "AdminHTTP",
             "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
         ],
-        system: ["Foundation", "Synchronization"]),
+        // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
+        system: ["FoundationEssentials", "Synchronization"]),
     ModuleRule(
         "NodeLinks", level: 3, ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
     ModuleRule(
@@ -126,7 +127,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
             "KafkaProtocol", "ClusterMetadata",
         ],
-        system: ["Foundation", "Synchronization"]),
+        system: ["Synchronization"]),
     ModuleRule(
         "dmq-bench", level: 7,
         [
@@ -135,7 +136,7 @@ let moduleRules: [ModuleRule] = [
             "ClusterMetadata",
             "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
         ],
-        system: ["Foundation", "Synchronization"]),
+        system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),
     ModuleRule("CAllocationCounter", level: 0, []),
     ModuleRule("SimulationSeeds", level: 0, [], system: ["Foundation"]),

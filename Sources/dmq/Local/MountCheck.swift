@@ -1,6 +1,6 @@
 import Broker
 internal import ClusterTools
-import Foundation
+internal import FoundationEssentials
 import SystemIO
 
 /// Keeps a node from formatting the mount point of a disk that is not mounted. It would look like a new disk
