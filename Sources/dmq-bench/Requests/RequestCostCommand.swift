@@ -16,6 +16,9 @@ struct RequestCostCommand {
         Shape(name: "64 KiB", valueByteCount: 1000, recordCount: 64),
     ]
     private static let warmUpCount = 50
+    /// The server's timers go on during a series. The cheapest requests need a longer one for that work to
+    /// be negligible.
+    private static let cheapestFactor = 10
 
     private let options: BrokerOptions
     private let requestCount: Int
@@ -46,23 +49,29 @@ struct RequestCostCommand {
                 if shape.recordCount == 1 {
                     kinds += [("both", requests.follow), ("both, session", requests.followInSession)]
                 }
+                let isCheapest = shape.recordCount == 1 && partitionCount == 1
+                let count = requestCount * (isCheapest ? Self.cheapestFactor : 1)
                 for (name, request) in kinds {
-                    show(name, shape.name, partitionCount, try measure(server, request), &table)
+                    let cost = try measure(server, count: count, request)
+                    show(name, shape.name, partitionCount, cost, of: count, &table)
                 }
             }
         }
         if !options.suite.writesJSON { print(table.lines.joined(separator: "\n")) }
     }
 
-    private func measure(_ server: ProfiledServer, _ request: () throws -> Void) throws -> CallProfile {
+    private func measure(
+        _ server: ProfiledServer, count: Int, _ request: () throws -> Void
+    ) throws -> CallProfile {
         for _ in 0..<Self.warmUpCount { try request() }
         _ = try server.takeProfile()
-        for _ in 0..<requestCount { try request() }
+        for _ in 0..<count { try request() }
         return try server.takeProfile()
     }
 
     private func show(
-        _ kind: String, _ batch: String, _ partitionCount: Int, _ cost: CallProfile, _ table: inout TextTable
+        _ kind: String, _ batch: String, _ partitionCount: Int, _ cost: CallProfile, of requestCount: Int,
+        _ table: inout TextTable
     ) {
         func each(_ count: Int) -> Double { Double(count) / Double(requestCount) }
         if options.suite.writesJSON {
