@@ -195,8 +195,9 @@ final class ConsumerSimulation: VirtualTimeSimulation {
             request = .join(
                 id, group: group, session: SimulatedConsumer.session, rebalance: SimulatedConsumer.rebalance)
         case (false, 1): request = .sync(id, epoch, group: group)
-        case (false, 2): request = .heartbeat(id, epoch, group: group)
-        case (false, _): request = .leave([(id, nil)], group: group)
+        // With a member's ID it would be no stray request: administrators remove members that way.
+        case (false, 3) where !isAboutClient: request = .leave([("unknown", nil)], group: group)
+        case (false, _): request = .heartbeat(id, epoch, group: group)
         }
         let member = runtime.machine.consumerGroups[group]?.members[id]
         let isToBeRefused = member?.isClassic == false && !client.isClassic
