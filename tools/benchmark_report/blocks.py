@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable
 from .measurements import Comparison, Figure, Measurements
 from .pages import number, table
 
-_BULK = "--total-bytes 512MiB --repeat 3"
+_BULK = "--total-bytes 512MiB --repeat 3 --touch-bytes 3GiB"
 _SHORT = "--duration 2s --repeat 3 --touch-bytes 0"
-KEYED_AT_RATE = "broker keyed --pace rate --repeat 1"
+KEYED_AT_RATE = "broker keyed --pace rate --repeat 1 --touch-bytes 3GiB"
 KEYED_UNLIMITED = "broker keyed --pace unlimited --repeat 1"
 _SYNCED = f"broker produce --durability synced --in-flight 64 {_BULK}"
 _REPLICATED = f"broker replication-cost --durability synced --in-flight 64 {_BULK}"
@@ -68,7 +68,7 @@ def _keyed_unlimited(measured: Measurements) -> str:
 
 
 def _backfill(measured: Measurements) -> str:
-    run = measured.comparison("broker backfill --repeat 1")
+    run = measured.comparison("broker backfill --repeat 1 --touch-bytes 3GiB")
     loads = [
         ("producer, 1,000 records/s", run, [P50, _P99, _WORST_P99]),
         ("its consumer", run, [("tail consumer p99", "ms")]),
