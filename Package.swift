@@ -151,6 +151,9 @@ let package = Package(
         // Level 3: placement, drain, health, lag and offset reset, as pure functions.
         library("ClusterRules", ["Base", "Names", "RecordFormat"]),
 
+        // Level 3: the delivery state of share partitions, as a state machine without I/O.
+        library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+
         // Level 3: the balancer's planner, as a pure function.
         library("Balancing", ["Base", "Names", "RecordFormat"]),
 
@@ -177,7 +180,7 @@ let package = Package(
             ]),
 
         // Level 4: groups, committed offsets and transactions.
-        library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+        library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
         // Level 5: the node.
         library(
@@ -187,7 +190,7 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing",
+                "ClusterRules", "Balancing", "Queues",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.
@@ -294,7 +297,7 @@ let package = Package(
             ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests",
-            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"]),
+            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"]),
         tests(
             "BrokerTests",
             [

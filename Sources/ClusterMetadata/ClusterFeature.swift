@@ -10,13 +10,15 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
     /// Enables eligible leader replicas (KIP-966): replicas that have left the ISR but have all committed
     /// records, and so may be elected. Needs at least `MetadataVersion.withEligibleLeaders`.
     case eligibleLeaderReplicasVersion = "eligible.leader.replicas.version"
+    /// Enables share groups (KIP-932). Kafka needs level 2 for dead letters; dmq has them at level 1 too.
+    case shareVersion = "share.version"
 
     /// The levels of the feature that this release supports. Level 0 means disabled.
     public var levels: ClosedRange<Int16> {
         switch self {
         case .kraftVersion: 0...1
         case .metadataVersion: MetadataVersion.oldest.rawValue...MetadataVersion.newest.rawValue
-        case .transactionVersion: 0...2
+        case .transactionVersion, .shareVersion: 0...2
         case .eligibleLeaderReplicasVersion: 0...1
         }
     }
@@ -34,7 +36,9 @@ public enum ClusterFeature: String, Hashable, Sendable, CaseIterable {
 /// The feature levels with which a new cluster is created. The choice determines which Kafka releases can
 /// later take over the cluster's data, because a broker refuses to start with a level that it does not know.
 public enum InitialFeatures: Sendable, CaseIterable {
-    /// The default: Kafka 4.0's levels, with eligible leader replicas and transaction version 2.
+    /// The default: the levels of `kafka40`, and share groups.
+    case kafka42
+    /// Kafka 4.0's levels, with eligible leader replicas and transaction version 2.
     case kafka40
     /// Kafka 3.9's levels. Neither eligible leader replicas nor transaction version 2 is enabled.
     case kafka39
@@ -43,6 +47,7 @@ public enum InitialFeatures: Sendable, CaseIterable {
     public var levels: [String: Int16] {
         switch self {
         case .kafka39: [MetadataVersion.featureName: MetadataVersion.standard.rawValue]
+        case .kafka42: Self.kafka40.levels.merging([ClusterFeature.shareVersion.rawValue: 1]) { $1 }
         case .kafka40:
             [
                 MetadataVersion.featureName: MetadataVersion.kafka40.rawValue,

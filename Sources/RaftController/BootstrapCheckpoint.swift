@@ -19,7 +19,7 @@ public enum BootstrapCheckpoint {
     ///
     /// - Parameter directory: the log directory that contains the metadata log.
     public static func write(
-        _ users: [UserScramCredentialRecord], features: InitialFeatures = .kafka40, in directory: String,
+        _ users: [UserScramCredentialRecord], features: InitialFeatures = .kafka42, in directory: String,
         _ fileSystem: any FileSystem, now: Timestamp
     ) throws(IOError) {
         var image = MetadataImage()
@@ -101,7 +101,7 @@ extension Controller {
         let formatted = quorum.log.bootstrapImage
         let levels =
             configuration.initialFeatures?.levels
-            ?? (formatted.features.isEmpty ? InitialFeatures.kafka40.levels : formatted.features)
+            ?? (formatted.features.isEmpty ? InitialFeatures.kafka42.levels : formatted.features)
         let features = BootstrapCheckpoint.records(levels)
         return features + ClusterMinimum.records(following: features, image, policy)
             + formatted.credentials.records

@@ -83,7 +83,8 @@ let moduleRules: [ModuleRule] = [
             "ClusterMetadata", "ClusterRules",
             "RaftConsensus",
         ]),
-    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Queues", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
     ModuleRule(
         "Broker", level: 5,
         [
@@ -91,7 +92,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing",
+            "ClusterRules", "Balancing", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -193,7 +194,7 @@ let moduleRules: [ModuleRule] = [
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,
-        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"],
+        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"],
         system: testing),
     ModuleRule(
         "BrokerTests", level: testLevel,

@@ -169,9 +169,9 @@ enum ConfigurationHandlers {
         return GroupSetting.all.map { setting in
             let value = own[setting.name]
             return Entry(
-                name: setting.name, value: value ?? "\(setting.standard(core.settings))",
+                name: setting.name, value: value ?? setting.standard(core.settings),
                 configSource: value == nil ? SettingSource.defaults.rawValue : groupSource,
-                configType: SettingType.int.rawValue,
+                configType: setting.type.rawValue,
                 documentation: request.includeDocumentation ? setting.meaning : nil)
         }.sorted { $0.name < $1.name }
     }

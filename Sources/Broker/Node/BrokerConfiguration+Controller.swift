@@ -38,6 +38,7 @@ extension BrokerConfiguration {
     var initialFeatures: InitialFeatures? {
         guard settings.isSet(BrokerSettings.initialFeatures) else { return nil }
         return switch settings[BrokerSettings.initialFeatures] {
+        case .kafka42: .kafka42
         case .kafka40: .kafka40
         case .kafka39: .kafka39
         }

@@ -49,7 +49,7 @@ public enum DirectoryFormat {
                         name: name, mechanism: mechanism.rawValue, salt: credential.salt,
                         storedKey: credential.storedKey, serverKey: credential.serverKey,
                         iterations: Int32(clamping: credential.iterations))
-                }, features: configuration.initialFeatures ?? .kafka40, in: path, fileSystem,
+                }, features: configuration.initialFeatures ?? .kafka42, in: path, fileSystem,
                 now: Timestamp(timeSource.wallClockMilliseconds()))
         } catch {
             throw .allOffline(reason: "\(error)")

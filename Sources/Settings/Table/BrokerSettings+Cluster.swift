@@ -56,7 +56,7 @@ extension BrokerSettings {
         meaning:
             "whether a broker has the leadership of its partitions moved to other brokers before it stops")
     public static let initialFeatures = BrokerSetting<InitialFeaturesChoice>(
-        "dmq.new.cluster.features", default: .kafka40,
+        "dmq.new.cluster.features", default: .kafka42,
         meaning: "the feature levels with which a new cluster starts; `kafka-3.9` allows a move to"
             + " that Kafka release, but leaves out eligible leader replicas")
     public static let snapshotBytes = BrokerSetting<Int64>(

@@ -34,6 +34,7 @@ public enum NodeRole: String, SettingChoice, SettingListElement {
 
 /// The oldest release of Kafka that can open the directories of a new cluster (`dmq.new.cluster.features`).
 public enum InitialFeaturesChoice: String, SettingChoice {
+    case kafka42 = "kafka-4.2"
     case kafka40 = "kafka-4.0"
     case kafka39 = "kafka-3.9"
 }

@@ -140,6 +140,9 @@ public enum TopicSettings {
         "min.insync.replicas", default: 2, .atLeast(1), broker: [SettingSynonym("min.insync.replicas")],
         meaning: "appends with `acks=all` are rejected while fewer replicas than this are in sync;"
             + " the default is 1 for a topic with one replica")
+    public static let takesDeadLetters = TopicSetting<Bool>(
+        "errors.deadletterqueue.group.enable", default: false,
+        meaning: "whether share groups may write their dead letters to the topic")
     public static let uncleanLeaderElection = TopicSetting<Bool>(
         "unclean.leader.election.enable", default: false,
         broker: [SettingSynonym("unclean.leader.election.enable")],
@@ -169,6 +172,7 @@ public enum TopicSettings {
         row(compressionType), row(gzipLevel), row(lz4Level), row(zstdLevel), row(timestampType),
         row(timestampBeforeMaximumMilliseconds), row(timestampAfterMaximumMilliseconds),
         row(recordValidation), row(durability), row(flushMessages), row(flushMilliseconds),
+        row(takesDeadLetters),
         row(minimumInSyncReplicas), row(uncleanLeaderElection), row(leaderThrottledReplicas),
         row(followerThrottledReplicas), row(balancerExclude),
     ]

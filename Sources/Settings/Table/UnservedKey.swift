@@ -201,14 +201,13 @@ public struct UnservedKey: Sendable {
     ]
 
     private static let tiered = "there is no tiered storage"
-    private static let shared = "there are no share groups"
     private static let elsewhere = [
         UnservedKey(
             "remote.log.storage.system.enable", .refusedUnless(["false"]), "\(tiered); remove the key"),
         UnservedKey("remote.*", .ignored, tiered),
         UnservedKey("log.local.retention.*", .ignored, "\(tiered); log.retention.* applies"),
-        UnservedKey("group.share.*", .ignored, shared),
-        UnservedKey("share.coordinator.*", .ignored, shared),
+        UnservedKey("group.share.*", .ignored, "share groups need no such tuning"),
+        UnservedKey("share.coordinator.*", .ignored, "the share coordinator needs no such tuning"),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
         UnservedKey(
             "transaction.two.phase.commit.enable", .refusedUnless(["false"]),

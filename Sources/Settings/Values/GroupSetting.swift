@@ -1,47 +1,99 @@
 internal import Base
 
-/// A time in milliseconds that a group with the consumer protocol can override (resource type "group"),
-/// within bounds that the broker sets.
+/// A setting of a consumer group or a share group (resource type "group").
 public struct GroupSetting: Sendable {
+    enum Values: Sendable {
+        /// A number whose default and bounds are settings of the broker.
+        case inherited(BrokerSetting<Int>, least: BrokerSetting<Int>, most: BrokerSetting<Int>)
+        case number(default: Int64, ClosedRange<Int64>)
+        case flag(default: Bool)
+        case text(default: String, expected: String, isValid: @Sendable (String, SettingValues) -> Bool)
+    }
+
     public let name: String
-    private let least: BrokerSetting<Int>
-    private let most: BrokerSetting<Int>
-    /// The broker setting that applies to groups without an override.
-    private let common: BrokerSetting<Int>
+    /// The description for users.
+    public let meaning: String
+    private let values: Values
+
+    init(_ name: String, _ values: Values, meaning: String) {
+        self.name = name
+        self.values = values
+        self.meaning = meaning
+    }
+
+    init(_ name: String, common: BrokerSetting<Int>, least: BrokerSetting<Int>, most: BrokerSetting<Int>) {
+        self.init(name, .inherited(common, least: least, most: most), meaning: common.descriptor.meaning)
+    }
 
     public static let session = GroupSetting(
-        name: "consumer.session.timeout.ms",
+        "consumer.session.timeout.ms", common: BrokerSettings.consumerGroupSessionMilliseconds,
         least: BrokerSettings.consumerGroupMinimumSessionMilliseconds,
-        most: BrokerSettings.consumerGroupMaximumSessionMilliseconds,
-        common: BrokerSettings.consumerGroupSessionMilliseconds)
+        most: BrokerSettings.consumerGroupMaximumSessionMilliseconds)
     public static let heartbeat = GroupSetting(
-        name: "consumer.heartbeat.interval.ms",
+        "consumer.heartbeat.interval.ms", common: BrokerSettings.consumerGroupHeartbeatMilliseconds,
         least: BrokerSettings.consumerGroupMinimumHeartbeatMilliseconds,
-        most: BrokerSettings.consumerGroupMaximumHeartbeatMilliseconds,
-        common: BrokerSettings.consumerGroupHeartbeatMilliseconds)
+        most: BrokerSettings.consumerGroupMaximumHeartbeatMilliseconds)
 
-    public static let all = [session, heartbeat]
+    public static let all: [GroupSetting] = [session, heartbeat] + ofShareGroups
 
-    /// The description for users, taken from the corresponding broker setting.
-    public var meaning: String { common.descriptor.meaning }
+    /// The type that DescribeConfigs reports.
+    public var type: SettingType {
+        switch values {
+        case .inherited: .int
+        case .number: .long
+        case .flag: .boolean
+        case .text: .string
+        }
+    }
 
     /// The value for groups without one of their own.
-    public func standard(_ broker: SettingValues) -> Int64 { Int64(broker[common]) }
+    public func standard(_ broker: SettingValues) -> String {
+        switch values {
+        case .inherited(let common, _, _): String(broker[common])
+        case .number(let value, _): String(value)
+        case .flag(let value): String(value)
+        case .text(let value, _, _): value
+        }
+    }
 
-    /// The group's override, or nil if it has none. Clamped, because the broker's bounds may have changed
-    /// since it was set.
+    /// The group's override of a number, or nil if it has none. Clamped, because the broker's bounds may have
+    /// changed since it was set.
     public func value(in own: [String: String], _ broker: SettingValues) -> Int64? {
         guard let number = own[name].flatMap({ Int64(trimmed($0)) }) else { return nil }
+        guard case .inherited(_, let least, let most) = values else { return number }
         return max(Int64(broker[least]), min(number, Int64(broker[most])))
     }
 
-    private func check(_ text: String, _ broker: SettingValues) throws(SettingError) {
-        let (low, high) = (broker[least], broker[most])
-        if let number = Int(trimmed(text)), number >= low, number <= high { return }
-        throw .invalid(
-            name: name, value: text,
-            expected: "a whole number of milliseconds from \(low) to \(high), as the broker's "
-                + "\(least.descriptor.name) and \(most.descriptor.name) have it")
+    /// The number that applies to a group with the settings `own`.
+    public func number(in own: [String: String], _ broker: SettingValues) -> Int64 {
+        value(in: own, broker) ?? Int64(standard(broker)) ?? 0
+    }
+
+    /// The text that applies to a group with the settings `own`.
+    public func text(in own: [String: String], _ broker: SettingValues) -> String {
+        own[name].map { String(trimmed($0)) } ?? standard(broker)
+    }
+
+    /// Whether a flag is on for a group with the settings `own`.
+    public func isOn(in own: [String: String], _ broker: SettingValues) -> Bool {
+        text(in: own, broker).lowercased() == "true"
+    }
+
+    /// What was expected instead of `text`; nil if it is valid.
+    private func expectation(_ text: String, _ broker: SettingValues) -> String? {
+        switch values {
+        case .inherited(_, let least, let most):
+            let (low, high) = (broker[least], broker[most])
+            if let number = Int(text), number >= low, number <= high { return nil }
+            let unit = name.hasSuffix(".ms") ? " of milliseconds" : ""
+            return "a whole number\(unit) from \(low) to \(high), as the broker's "
+                + "\(least.name) and \(most.name) have it"
+        case .number(_, let range):
+            if let number = Int64(text), range.contains(number) { return nil }
+            return "a whole number from \(range.lowerBound) to \(range.upperBound)"
+        case .flag: return Bool(text.lowercased()) == nil ? "true or false" : nil
+        case .text(_, let expected, let isValid): return isValid(text, broker) ? nil : expected
+        }
     }
 
     /// Validates the complete set of a group's overrides, as it would be after a change.
@@ -51,14 +103,16 @@ public struct GroupSetting: Sendable {
         for (name, value) in entries.sorted(by: { $0.key < $1.key }) {
             guard let setting = all.first(where: { $0.name == name }) else {
                 throw .unserved(
-                    name: name, reason: "a group has \(session.name) and \(heartbeat.name) only")
+                    name: name, reason: "a group has only " + all.map(\.name).joined(separator: ", "))
             }
-            try setting.check(value, broker)
+            if let expected = setting.expectation(String(trimmed(value)), broker) {
+                throw .invalid(name: name, value: value, expected: expected)
+            }
         }
-        let silence = session.value(in: entries, broker) ?? Int64(broker[session.common])
-        let interval = heartbeat.value(in: entries, broker) ?? Int64(broker[heartbeat.common])
-        if interval < silence { return }
-        throw .conflict(
-            "\(heartbeat.name) (\(interval)) is not below \(session.name) (\(silence)); lower it")
+        for (short, long) in [(heartbeat, session), (shareHeartbeat, shareSession)] {
+            let (interval, silence) = (short.number(in: entries, broker), long.number(in: entries, broker))
+            if interval < silence { continue }
+            throw .conflict("\(short.name) (\(interval)) is not below \(long.name) (\(silence)); lower it")
+        }
     }
 }

@@ -1,0 +1,77 @@
+/// What a share consumer says about a record (KIP-932). Raw values are those of the protocol.
+public enum AcknowledgeType: Int8, Sendable {
+    /// The offset has no record, for instance after compaction.
+    case gap = 0
+    case accept = 1
+    case release = 2
+    case reject = 3
+    /// Restarts the record's lock (KIP-1222).
+    case renew = 4
+}
+
+/// The state of a record in a share partition. Raw values are those of `__share_group_state`.
+public enum DeliveryState: Int8, Sendable {
+    case available = 0
+    case acquired = 1
+    case acknowledged = 2
+    /// Rejected or out of attempts, and its dead letter is not written yet.
+    case archiving = 3
+    case archived = 4
+}
+
+/// The names of the record headers that share groups read and write. All values are text.
+public enum QueueHeader {
+    /// The earliest time of delivery, in milliseconds since the Unix epoch.
+    public static let deliverAt = "dmq-deliver-at"
+
+    /// The beginning of the headers that say where a dead letter comes from, and why (KIP-1191).
+    public static let deadLetterPrefix = "__dlq.errors."
+    public static let topic = deadLetterPrefix + "topic"
+    public static let partition = deadLetterPrefix + "partition"
+    public static let offset = deadLetterPrefix + "offset"
+    public static let group = deadLetterPrefix + "group"
+    public static let deliveryCount = deadLetterPrefix + "delivery.count"
+    public static let message = deadLetterPrefix + "message"
+}
+
+/// The records of a share partition by state, which dmq adds to a DescribeShareGroupOffsets response.
+public struct QueueFigures: Hashable, Sendable {
+    /// Records that wait for a member, including the blocked ones.
+    public var waiting: Int64 = 0
+    /// Records that members hold.
+    public var inFlight: Int64 = 0
+    /// Records that wait for their time of delivery, or for the end of a back-off.
+    public var delayed: Int64 = 0
+    /// Records that were rejected or ran out of attempts, since the group's offset was last set.
+    public var dead: Int64 = 0
+    /// Dead records whose dead letters are not written yet.
+    public var archiving: Int64 = 0
+    /// Records that wait for an earlier record with the same key.
+    public var blocked: Int64 = 0
+    /// The age of the first unfinished record; 0 if there is none.
+    public var oldestAgeMilliseconds: Int64 = 0
+    /// The key that most blocked records have. Only for callers that may read the topic.
+    public var blockingKey: [UInt8]?
+
+    public init() {}
+
+    /// Reads the fields of a partition in a response; nil if it has none, as with other brokers than dmq's.
+    public init?(_ fields: [UnknownTaggedField]) {
+        let found: [Int64]? = QueueFiguresField.numbers(in: fields)
+        guard let numbers = found, numbers.count >= 7 else { return nil }
+        (waiting, inFlight, delayed, dead) = (numbers[0], numbers[1], numbers[2], numbers[3])
+        (archiving, blocked, oldestAgeMilliseconds) = (numbers[4], numbers[5], numbers[6])
+        blockingKey = BlockingKeyField.bytes(in: fields)
+    }
+
+    /// The number of unfinished records (KIP-1226).
+    public var lag: Int64 { waiting &+ inFlight &+ delayed &+ archiving }
+
+    /// For a partition in a response.
+    public var fields: [UnknownTaggedField] {
+        let numbers = [waiting, inFlight, delayed, dead, archiving, blocked, oldestAgeMilliseconds]
+        var fields = [QueueFiguresField.make(numbers: numbers)]
+        if let blockingKey { fields.append(BlockingKeyField.make(bytes: blockingKey)) }
+        return fields
+    }
+}
