@@ -33,35 +33,26 @@ public enum ConsumerGroupRecord: Equatable, Sendable {
         }
     }
 
-    private static let valueVersion: Int16 = 0
-
     func encoded() throws(ProtocolError) -> CoordinatorRecordBytes {
         switch self {
         case .group(let group, let value):
-            try Self.bytes(ConsumerGroupMetadataKey(groupID: group), 3, value)
+            try .init(ConsumerGroupMetadataKey(groupID: group), 3, value)
         case .topics(let group, let value):
-            try Self.bytes(ConsumerGroupPartitionMetadataKey(groupID: group), 4, value)
+            try .init(ConsumerGroupPartitionMetadataKey(groupID: group), 4, value)
         case .member(let group, let member, let value):
-            try Self.bytes(ConsumerGroupMemberMetadataKey(groupID: group, memberID: member), 5, value)
+            try .init(ConsumerGroupMemberMetadataKey(groupID: group, memberID: member), 5, value)
         case .targetEpoch(let group, let value):
-            try Self.bytes(ConsumerGroupTargetAssignmentMetadataKey(groupID: group), 6, value)
+            try .init(ConsumerGroupTargetAssignmentMetadataKey(groupID: group), 6, value)
         case .target(let group, let member, let value):
-            try Self.bytes(
+            try .init(
                 ConsumerGroupTargetAssignmentMemberKey(groupID: group, memberID: member), 7, value)
         case .current(let group, let member, let value):
-            try Self.bytes(
+            try .init(
                 ConsumerGroupCurrentMemberAssignmentKey(groupID: group, memberID: member), 8, value)
         case .pattern(let group, let pattern, let value):
-            try Self.bytes(
+            try .init(
                 ConsumerGroupRegularExpressionKey(groupID: group, regularExpression: pattern), 16, value)
         }
-    }
-
-    private static func bytes(
-        _ key: some Message, _ version: Int16, _ value: (some Message)?
-    ) throws(ProtocolError) -> CoordinatorRecordBytes {
-        CoordinatorRecordBytes(
-            key: try key.encodedVersioned(version), value: try value?.encodedVersioned(valueVersion))
     }
 
     /// Decodes a record of a consumer group. Returns nil for an unknown key version.
@@ -71,35 +62,30 @@ public enum ConsumerGroupRecord: Equatable, Sendable {
         switch version {
         case 3:
             self = .group(
-                try ConsumerGroupMetadataKey(decodingVersioned: key).groupID, try Self.decoded(value))
+                try ConsumerGroupMetadataKey(decodingVersioned: key).groupID, try decodedValue(value))
         case 4:
             self = .topics(
                 try ConsumerGroupPartitionMetadataKey(decodingVersioned: key).groupID,
-                try Self.decoded(value))
+                try decodedValue(value))
         case 5:
             let key = try ConsumerGroupMemberMetadataKey(decodingVersioned: key)
-            self = .member(group: key.groupID, member: key.memberID, try Self.decoded(value))
+            self = .member(group: key.groupID, member: key.memberID, try decodedValue(value))
         case 6:
             self = .targetEpoch(
                 try ConsumerGroupTargetAssignmentMetadataKey(decodingVersioned: key).groupID,
-                try Self.decoded(value))
+                try decodedValue(value))
         case 7:
             let key = try ConsumerGroupTargetAssignmentMemberKey(decodingVersioned: key)
-            self = .target(group: key.groupID, member: key.memberID, try Self.decoded(value))
+            self = .target(group: key.groupID, member: key.memberID, try decodedValue(value))
         case 8:
             let key = try ConsumerGroupCurrentMemberAssignmentKey(decodingVersioned: key)
-            self = .current(group: key.groupID, member: key.memberID, try Self.decoded(value))
+            self = .current(group: key.groupID, member: key.memberID, try decodedValue(value))
         case 16:
             let key = try ConsumerGroupRegularExpressionKey(decodingVersioned: key)
             self = .pattern(
-                group: key.groupID, pattern: key.regularExpression, try Self.decoded(value))
+                group: key.groupID, pattern: key.regularExpression, try decodedValue(value))
         default:
             return nil
         }
-    }
-
-    private static func decoded<Value: Message>(_ value: RawSpan?) throws(ProtocolError) -> Value? {
-        guard let value else { return nil }
-        return try Value(decodingVersioned: value)
     }
 }

@@ -20,6 +20,9 @@ public struct OwnGroupSettings: Hashable, Sendable {
     public var session: Int64?
     /// The group's heartbeat interval (`consumer.heartbeat.interval.ms`).
     public var heartbeat: Int64?
+    /// The same for a share group (`share.session.timeout.ms`, `share.heartbeat.interval.ms`).
+    public var shareSession: Int64?
+    public var shareHeartbeat: Int64?
 
     public init(session: Int64? = nil, heartbeat: Int64? = nil) {
         self.session = session

@@ -10,7 +10,7 @@ extension GroupMachine {
             if caller.version >= 6 {
                 answer.errorCode = .groupIDNotFound
                 answer.errorMessage =
-                    consumerGroups[id] == nil
+                    consumerGroups[id] == nil && shareGroups[id] == nil
                     ? "Group \(id) not found." : "Group \(id) is not a classic group."
             }
             return answer
@@ -36,6 +36,7 @@ extension GroupMachine {
         let wantedStates = NameSet(states.map { $0.lowercased() })
         let wantedTypes = NameSet(types.map { $0.lowercased() })
         var listed = listConsumerGroups(states: wantedStates, types: wantedTypes)
+        listed += listShareGroups(states: wantedStates, types: wantedTypes)
         if wantedTypes.isEmpty || wantedTypes.contains(Self.classicType) {
             let wanted = groups.values.filter {
                 wantedStates.isEmpty || wantedStates.contains($0.state.rawValue.lowercased())
@@ -51,6 +52,7 @@ extension GroupMachine {
 
     func delete(_ id: String, _ effects: inout Effects) -> DeleteGroupsResponse.DeletableGroupResult {
         if let group = consumerGroups[id] { return delete(group, &effects) }
+        if let group = shareGroups[id] { return delete(group, id: id, &effects) }
         guard let group = groups[id] else {
             return DeleteGroupsResponse.DeletableGroupResult(groupID: id, errorCode: .groupIDNotFound)
         }

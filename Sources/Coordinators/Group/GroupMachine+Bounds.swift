@@ -3,7 +3,7 @@ internal import KafkaProtocol
 /// Limits on the groups that clients can create, which bound the coordinator's memory.
 extension GroupMachine {
     /// The error for a request that would create a group with too long an ID, or exceed the maximum number of
-    /// groups; nil if the request is within the limits.
+    /// groups, or use the ID of a share group for another type of group; otherwise nil.
     func problem(of request: GroupRequest) -> ErrorCode? {
         let id: String
         switch request {
@@ -11,7 +11,16 @@ extension GroupMachine {
         case .commit(let request, _): id = request.groupID
         case .transactionalCommit(let request): id = request.groupID
         case .consumerHeartbeat(let request, _): id = request.groupID
+        case .shareHeartbeat(let request, _): id = request.groupID
+        case .shareTopics(let group, .add): id = group
         default: return nil
+        }
+        if shareGroups[id] != nil {
+            switch request {
+            case .shareHeartbeat, .shareTopics: return nil
+            case .join: return .inconsistentGroupProtocol
+            default: return .groupIDNotFound
+            }
         }
         if groups[id] != nil || consumerGroups[id] != nil { return nil }
         if id.utf8.count > settings.maximumIDByteCount { return .invalidGroupID }

@@ -18,6 +18,7 @@ public final class GroupMachine: CoordinatorMachine {
     /// in `consumerGroups`, never in both.
     var groups: NameDictionary<ClassicGroup> = [:]
     var consumerGroups: NameDictionary<ConsumerGroup> = [:]
+    var shareGroups: NameDictionary<ShareGroup> = [:]
     /// The running time-outs of consumer group members. `deadline` is when the time-out expires. `timer` is
     /// when its scheduled timer fires, which is earlier if the deadline has since been extended.
     var waits: [WaitKey: (deadline: Int64, timer: Int64)] = [:]
@@ -39,11 +40,12 @@ public final class GroupMachine: CoordinatorMachine {
     }
 
     /// How many groups there are.
-    public var groupCount: Int { groups.count + consumerGroups.count }
+    public var groupCount: Int { groups.count + consumerGroups.count + shareGroups.count }
 
     /// The total number of members in all groups.
     public var memberCount: Int {
-        groups.values.reduce(0) { $0 + $1.members.count }
+        let sharing: Int = shareGroups.values.reduce(0) { $0 + $1.members.count }
+        return groups.values.reduce(sharing) { $0 + $1.members.count }
             + consumerGroups.values.reduce(0) { $0 + $1.members.count }
     }
 
@@ -65,6 +67,7 @@ public final class GroupMachine: CoordinatorMachine {
             consumerGroups[id] = nil
         case .classicGroup(let id, nil): forget(id, Self.loading)
         case .consumer(let record): apply(record, Self.loading)
+        case .share(let id, let record): apply(record, toShareGroup: id)
         case nil: break
         }
     }
@@ -84,6 +87,9 @@ public final class GroupMachine: CoordinatorMachine {
             case .consumer(let record):
                 if case .group(_, .some) = record { environment.noteRebalance() }
                 apply(record, now)
+            case .share(let id, let record):
+                apply(record, toShareGroup: id)
+                if case .member(let member, .some) = record { extendShareSession(of: member, in: id, now) }
             }
         }
     }
@@ -221,6 +227,11 @@ public final class GroupMachine: CoordinatorMachine {
             effects.answer(token, .consumerHeartbeat(answer))
         case .describeConsumer(let group):
             effects.answer(token, .describeConsumer(describeConsumerGroup(group)))
+        case .shareHeartbeat(let request, let caller):
+            effects.answer(token, .shareHeartbeat(heartbeat(request, caller, now, &effects)))
+        case .describeShare(let group): effects.answer(token, .describeShare(describeShareGroup(group)))
+        case .shareTopics(let group, let action):
+            effects.answer(token, .shareTopics(perform(action, onShareGroup: group, &effects)))
         }
     }
 
@@ -235,6 +246,7 @@ public final class GroupMachine: CoordinatorMachine {
         /// Starts the first rebalance of a classic group that was converted from a consumer group.
         case divide(group: String)
         case consumer(WaitKey)
+        case shareSessions(group: String)
         case sweep
     }
 
@@ -260,6 +272,9 @@ public final class GroupMachine: CoordinatorMachine {
         for id in consumerGroups.keys.sorted() {
             if let group = consumerGroups[id] { beginSessions(group, now) }
         }
+        for (id, group) in shareGroups {
+            for member in group.members.keys { extendShareSession(of: member, in: id, now) }
+        }
         schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))
     }
 
@@ -279,6 +294,7 @@ public final class GroupMachine: CoordinatorMachine {
         case .divide(let id):
             if let group = groups[id], group.state == .stable { prepareRebalance(group, now, &effects) }
         case .consumer(let name): consumerTimer(name, due.deadline, now, &effects)
+        case .shareSessions(let id): shareTimer(id, due.deadline, now, &effects)
         case .sweep:
             unswept = (Array(groups.keys) + consumerGroups.keys).sorted(by: >)
             schedule(.sweep, at: now.deadline(after: settings.offsetsRetentionCheck))

@@ -4,6 +4,7 @@
 //   0, 1          0 ... 4          an offset that a group has committed
 //   2             0 ... 4          a classic group with its members
 //   3 ... 8, 16   0                a consumer group: see ConsumerGroupRecord
+//   10 ... 15     0                a share group: see ShareGroupRecord
 //   others                         groups of other protocols
 //
 // A key without a value is a tombstone. dmq writes key versions 1 and 2 with value version 3, with two
@@ -98,6 +99,7 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
     /// The state of a classic group. A nil value is a tombstone that deletes the group.
     case classicGroup(String, GroupMetadataValue?)
     case consumer(ConsumerGroupRecord)
+    case share(String, ShareGroupRecord)
 
     private static let offsetKeyVersion: Int16 = 1
     private static let groupKeyVersion: Int16 = 2
@@ -138,6 +140,7 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
                 key: try GroupMetadataKey(group: group).encodedVersioned(Self.groupKeyVersion),
                 value: try value?.encodedVersioned(Self.valueVersion))
         case .consumer(let record): return try record.encoded()
+        case .share(let group, let record): return try record.encoded(group: group)
         }
     }
 
@@ -164,6 +167,12 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
                 if try MessageReader.leadingVersion(of: value) == 0 { metadata?.takeSessionTimeouts() }
             }
             self = .classicGroup(decoded.group, metadata)
+        case 10...15:
+            // The previews in Kafka 3.9 and 4.0 wrote other layouts, which must not keep offsets from loading.
+            guard let record = try? ShareGroupRecord.decode(version: version, key: key, value: value) else {
+                return nil
+            }
+            self = record
         default:
             guard let record = try ConsumerGroupRecord(version: version, key: key, value: value) else {
                 return nil

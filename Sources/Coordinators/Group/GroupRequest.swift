@@ -36,6 +36,9 @@ public enum GroupRequest: CoordinatorRequest {
     case delete(group: String)
     case consumerHeartbeat(ConsumerGroupHeartbeatRequest, GroupCaller)
     case describeConsumer(group: String)
+    case shareHeartbeat(ShareGroupHeartbeatRequest, GroupCaller)
+    case describeShare(group: String)
+    case shareTopics(group: String, ShareTopicsAction)
 
     public func refusal(_ code: ErrorCode) -> GroupResponse {
         switch self {
@@ -62,6 +65,10 @@ public enum GroupRequest: CoordinatorRequest {
         case .describeConsumer(let group):
             .describeConsumer(
                 ConsumerGroupDescribeResponse.DescribedGroup(errorCode: code, groupID: group))
+        case .shareHeartbeat:
+            .shareHeartbeat(ShareGroupHeartbeatResponse(errorCode: Self.membershipCode(code)))
+        case .describeShare(let group): .describeShare(.init(errorCode: code, groupID: group))
+        case .shareTopics: .shareTopics(ShareTopics(code: code))
         }
     }
 
@@ -100,6 +107,9 @@ public enum GroupResponse: Sendable {
     case delete(DeleteGroupsResponse.DeletableGroupResult)
     case consumerHeartbeat(ConsumerGroupHeartbeatResponse)
     case describeConsumer(ConsumerGroupDescribeResponse.DescribedGroup)
+    case shareHeartbeat(ShareGroupHeartbeatResponse)
+    case describeShare(ShareGroupDescribeResponse.DescribedGroup)
+    case shareTopics(ShareTopics)
 }
 
 extension OffsetCommitRequest {

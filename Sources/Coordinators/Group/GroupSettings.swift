@@ -33,6 +33,12 @@ public struct GroupSettings: Hashable, Sendable {
     /// group pauses between computations, one millisecond for each member above this number. That way 1,000
     /// members that join at once do not cause 1,000 computations.
     public var promptConsumerCount = 100
+    /// The default session time-out in share groups (`group.share.session.timeout.ms`).
+    public var shareSession: Int64 = 45_000
+    /// The default heartbeat interval in share groups (`group.share.heartbeat.interval.ms`).
+    public var shareHeartbeat: Int64 = 5_000
+    /// The maximum number of members of a share group (`group.share.max.size`).
+    public var shareMaximumSize = 200
 
     /// The maximum number of offsets that open transactions may hold uncommitted, summed over all groups in
     /// one partition of `__consumer_offsets`. 100,000 such offsets take about 30 MB.

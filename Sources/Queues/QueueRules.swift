@@ -1,0 +1,44 @@
+internal import Base
+
+/// The settings of a group that decide when its records are delivered. Times are in milliseconds.
+public struct QueueRules: Equatable, Sendable {
+    public var lockDuration: Int64 = 30_000
+    public var deliveryLimit: Int16 = 5
+    /// The maximum number of records that members hold.
+    public var lockLimit = 2000
+    public var allowsRenewal = true
+    public var writesDeadLetters = false
+    public var backoff: Int64 = 0
+    public var maximumBackoff: Int64 = 900_000
+
+    public init() {}
+
+    /// The pause after a failed attempt. Up to a fifth is added at random, so that records which have failed
+    /// together do not all return together.
+    func backoff(after deliveryCount: Int16, _ random: inout SeededGenerator) -> Int64 {
+        let doubled = backoff.multipliedSaturated(by: 1 << Int64(min(deliveryCount - 1, 62)))
+        let pause = max(0, min(doubled, max(backoff, maximumBackoff)))
+        return pause.addingSaturated(Int64.random(in: 0...pause / 5, using: &random))
+    }
+
+    /// How many of `recordCount` records that have failed so often are delivered together; nil for no limit.
+    /// As in Kafka, ever smaller portions keep a record that crashes its consumer from taking others with it.
+    func portion(of recordCount: Int, deliveryCount: Int16) -> Int? {
+        let threshold = max(2, (deliveryLimit + 1) / 2)
+        if deliveryCount < threshold { return nil }
+        if deliveryCount >= deliveryLimit - 1 { return 1 }
+        return max(1, recordCount >> Int(deliveryCount - threshold + 1))
+    }
+}
+
+/// The current time in milliseconds. Locks use the monotonic clock. Delays use the wall clock, because they
+/// outlive the leader.
+public struct QueueMoment: Sendable {
+    public var monotonic: Int64
+    public var wallClock: Int64
+
+    public init(monotonic: Int64, wallClock: Int64) {
+        self.monotonic = monotonic
+        self.wallClock = wallClock
+    }
+}
