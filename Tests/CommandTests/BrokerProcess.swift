@@ -27,11 +27,14 @@ enum Programs {
         Bundle(for: Marker.self).bundleURL.appendingPathComponent(name)
     }
 
-    /// - Parameter seconds: the program is killed after them: a test that hangs is to fail.
-    static func process(_ program: URL, _ arguments: [String], seconds: Int = 120) -> Process {
+    /// A program is killed after this time, so that a test that hangs fails. It is no limit on speed: a
+    /// broker under valgrind needs minutes on a busy machine.
+    private static let lifetimeSeconds = 900
+
+    static func process(_ program: URL, _ arguments: [String]) -> Process {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/timeout")
-        process.arguments = ["--signal=KILL", "\(seconds)", program.path] + arguments
+        process.arguments = ["--signal=KILL", "\(lifetimeSeconds)", program.path] + arguments
         process.standardInput = FileHandle.nullDevice
         return process
     }

@@ -14,7 +14,7 @@ struct LocalClusterTests {
             port = try ClusterProcesses.freePort()
             process = Programs.process(
                 Programs.built("dmq"),
-                ["up", "3", "--dir", directory.path, "--port", "\(port)", "--restart", "100ms"], seconds: 900)
+                ["up", "3", "--dir", directory.path, "--port", "\(port)", "--restart", "100ms"])
             process.standardOutput = FileHandle.nullDevice
             try process.run()
         }
@@ -62,7 +62,7 @@ struct LocalClusterTests {
             _ arguments: String..., with signal: Int32, during: () throws -> Void
         ) throws -> (status: Int32, text: String) {
             let process = Programs.process(
-                Programs.built("dmq"), arguments + ["--dir", directory.path], seconds: 300)
+                Programs.built("dmq"), arguments + ["--dir", directory.path])
             let output = Pipe()
             process.standardOutput = output
             try process.run()
