@@ -151,6 +151,14 @@ let package = Package(
         // Level 3: placement, drain, health, lag and offset reset, as pure functions.
         library("ClusterRules", ["Base", "Names", "RecordFormat"]),
 
+        // Level 3: buckets of S3, and folders that stand for them.
+        library(
+            "ObjectStore",
+            [
+                "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
+                "WebClient", "COpenSSL",
+            ]),
+
         // Level 3: the balancer's planner, as a pure function.
         library("Balancing", ["Base", "Names", "RecordFormat"]),
 

@@ -10,21 +10,42 @@
 // The part of the ABI of libcurl.so.4 that is used, so that programs with the client build without its
 // headers.
 typedef void CURL;
-typedef enum { CURLE_OK = 0, CURLE_WRITE_ERROR = 23, CURLE_OUT_OF_MEMORY = 27 } CURLcode;
+typedef enum {
+    CURLE_OK = 0,
+    CURLE_UNSUPPORTED_PROTOCOL = 1,
+    CURLE_URL_MALFORMAT = 3,
+    CURLE_OUT_OF_MEMORY = 27,
+    CURLE_PEER_FAILED_VERIFICATION = 60,
+    CURLE_SSL_CACERT_BADFILE = 77,
+} CURLcode;
 struct curl_slist;
 enum {
     CURL_GLOBAL_DEFAULT = 3,
+    CURL_READFUNC_ABORT = 0x10000000,
+    CURLOPT_NOPROGRESS = 43,
+    CURLOPT_UPLOAD = 46,
+    CURLOPT_BUFFERSIZE = 98,
     CURLOPT_NOSIGNAL = 99,
     CURLOPT_TIMEOUT_MS = 155,
     CURLOPT_CONNECTTIMEOUT_MS = 156,
+    CURLOPT_UPLOAD_BUFFERSIZE = 280,
     CURLOPT_WRITEDATA = 10001,
     CURLOPT_URL = 10002,
+    CURLOPT_PROXY = 10004,
+    CURLOPT_READDATA = 10009,
     CURLOPT_POSTFIELDS = 10015,
     CURLOPT_USERAGENT = 10018,
     CURLOPT_HTTPHEADER = 10023,
+    CURLOPT_HEADERDATA = 10029,
+    CURLOPT_CUSTOMREQUEST = 10036,
+    CURLOPT_XFERINFODATA = 10057,
     CURLOPT_CAINFO = 10065,
     CURLOPT_CAPATH = 10097,
     CURLOPT_WRITEFUNCTION = 20011,
+    CURLOPT_READFUNCTION = 20012,
+    CURLOPT_HEADERFUNCTION = 20079,
+    CURLOPT_XFERINFOFUNCTION = 20219,
+    CURLOPT_INFILESIZE_LARGE = 30115,
     CURLINFO_RESPONSE_CODE = 0x200002,
 };
 
@@ -34,6 +55,7 @@ struct dmq_curl {
     CURLcode (*set)(CURL *handle, int option, ...);
     CURLcode (*perform)(CURL *handle);
     CURLcode (*get)(CURL *handle, int item, ...);
+    void (*reset)(CURL *handle);
     void (*end)(CURL *handle);
     const char *(*text)(CURLcode code);
     struct curl_slist *(*add)(struct curl_slist *list, const char *line);
@@ -81,51 +103,53 @@ static inline int dmq_web_begin(void) {
         DMQ_FIND(set, "curl_easy_setopt") && DMQ_FIND(perform, "curl_easy_perform") &&
         DMQ_FIND(get, "curl_easy_getinfo") && DMQ_FIND(end, "curl_easy_cleanup") &&
         DMQ_FIND(text, "curl_easy_strerror") && DMQ_FIND(add, "curl_slist_append") &&
-        DMQ_FIND(forget, "curl_slist_free_all") && dmq_curl()->prepare(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+        DMQ_FIND(forget, "curl_slist_free_all") && DMQ_FIND(reset, "curl_easy_reset") &&
+        dmq_curl()->prepare(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 #undef DMQ_FIND
 }
 
 static inline const char *dmq_web_error(CURLcode code) { return dmq_curl()->text(code); }
 
-// The answer to a request.
-struct dmq_web_answer {
-    long status;
-    long long retry_seconds;  // of a Retry-After header; 0 without one
-    size_t count;         // of bytes in the body
-    size_t capacity;      // of the memory for it
-    unsigned char *body;
-};
-
-static inline size_t dmq_web_receive(char *bytes, size_t size, size_t count, void *context) {
-    struct dmq_web_answer *answer = context;
-    size_t added = size * count;
-    // Fewer than came end the transfer.
-    if (added > answer->capacity - answer->count) return 0;
-    memcpy(answer->body + answer->count, bytes, added);
-    answer->count += added;
-    return added;
+static inline int dmq_web_is_permanent(CURLcode code) {
+    return code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_URL_MALFORMAT ||
+        code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
 }
 
-// Asks a server with GET, or with POST if there is content, and waits for the answer. Its body goes to
-// `body`. `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
+static inline void *dmq_web_open(void) { return dmq_curl()->make(); }
+
+static inline void dmq_web_close(void *handle) { dmq_curl()->end(handle); }
+
+// The callbacks and limits of a request, and its result.
+struct dmq_web_transfer {
+    void *context;
+    size_t (*send)(void *room, size_t size, size_t count, void *context);
+    size_t (*receive_header)(const void *bytes, size_t size, size_t count, void *context);
+    size_t (*receive_body)(const void *bytes, size_t size, size_t count, void *context);
+    int (*must_end)(void *context, long long, long long, long long, long long);
+    long long upload_count;  // of the bytes that `send` has for a PUT; -1 for other requests
+    long connect_milliseconds;
+    long total_milliseconds;
+    int uses_proxy;
+    long status;
+    long long retry_seconds;  // of a Retry-After header; 0 without one
+};
+
+// Asks a server and waits for the answer. Without a `method` it uses GET, or POST if there is content.
+// `lines` are headers, each with a zero behind it, and an empty one at the end. `authorities` is a
 // file with the certificates that are trusted instead of the system's, or NULL. If `authorities_pem` is not
 // NULL, it stands for the content of that file.
 // Redirections are answers like others: credentials go nowhere else.
 static inline CURLcode dmq_web_ask(
-    const char *url, const char *lines, const void *content, long content_count, const char *authorities,
-    const char *authorities_pem, long connect_milliseconds, long total_milliseconds, unsigned char *body,
-    size_t capacity, struct dmq_web_answer *answer) {
+    void *handle, const char *method, const char *url, const char *lines, const void *content,
+    long content_count, const char *authorities, const char *authorities_pem,
+    struct dmq_web_transfer *transfer) {
     // CURLOPT_POSTFIELDSIZE, CURLOPT_PROTOCOLS and CURLINFO_RETRY_AFTER.
     const int content_size = 60, protocols = 181, retry_after = 0x600039;
     // CURLPROTO_HTTP | CURLPROTO_HTTPS
     const long http_and_https = 3;
-    answer->status = 0;
-    answer->retry_seconds = 0;
-    answer->count = 0;
-    answer->capacity = capacity;
-    answer->body = body;
-    CURL *handle = dmq_curl()->make();
-    if (handle == NULL) return CURLE_OUT_OF_MEMORY;
+    // Fewer system calls for large objects. Older versions keep their own sizes.
+    dmq_curl()->set(handle, CURLOPT_BUFFERSIZE, 256L << 10);
+    dmq_curl()->set(handle, CURLOPT_UPLOAD_BUFFERSIZE, 256L << 10);
     // Large content is sent without waiting for "100 Continue".
     struct curl_slist *headers = dmq_curl()->add(NULL, "Expect:");
     for (; headers != NULL && *lines != 0; lines += strlen(lines) + 1) {
@@ -141,10 +165,23 @@ static inline CURLcode dmq_web_ask(
     DMQ_SET(CURLOPT_HTTPHEADER, headers);
     DMQ_SET(CURLOPT_USERAGENT, "dmq");
     DMQ_SET(CURLOPT_NOSIGNAL, 1L);
-    DMQ_SET(CURLOPT_CONNECTTIMEOUT_MS, connect_milliseconds);
-    DMQ_SET(CURLOPT_TIMEOUT_MS, total_milliseconds);
-    DMQ_SET(CURLOPT_WRITEFUNCTION, dmq_web_receive);
-    DMQ_SET(CURLOPT_WRITEDATA, answer);
+    DMQ_SET(CURLOPT_CONNECTTIMEOUT_MS, transfer->connect_milliseconds);
+    DMQ_SET(CURLOPT_TIMEOUT_MS, transfer->total_milliseconds);
+    DMQ_SET(CURLOPT_HEADERFUNCTION, transfer->receive_header);
+    DMQ_SET(CURLOPT_HEADERDATA, transfer->context);
+    DMQ_SET(CURLOPT_WRITEFUNCTION, transfer->receive_body);
+    DMQ_SET(CURLOPT_WRITEDATA, transfer->context);
+    DMQ_SET(CURLOPT_XFERINFOFUNCTION, transfer->must_end);
+    DMQ_SET(CURLOPT_XFERINFODATA, transfer->context);
+    DMQ_SET(CURLOPT_NOPROGRESS, 0L);
+    if (transfer->upload_count >= 0) {
+        DMQ_SET(CURLOPT_UPLOAD, 1L);
+        DMQ_SET(CURLOPT_INFILESIZE_LARGE, transfer->upload_count);
+        DMQ_SET(CURLOPT_READFUNCTION, transfer->send);
+        DMQ_SET(CURLOPT_READDATA, transfer->context);
+    }
+    if (method != NULL) DMQ_SET(CURLOPT_CUSTOMREQUEST, method);
+    if (!transfer->uses_proxy) DMQ_SET(CURLOPT_PROXY, "");
     if (content != NULL) DMQ_SET(content_size, content_count);
     if (content != NULL) DMQ_SET(CURLOPT_POSTFIELDS, content);
     if (dmq_curl()->authorities != NULL) DMQ_SET(CURLOPT_CAINFO, dmq_curl()->authorities);
@@ -160,10 +197,11 @@ static inline CURLcode dmq_web_ask(
     // libcurl would trust the system's directory besides. Builds without such directories refuse the option.
     if (authorities != NULL) dmq_curl()->set(handle, CURLOPT_CAPATH, (const char *)NULL);
     if (code == CURLE_OK) code = dmq_curl()->perform(handle);
-    if (code == CURLE_OK) code = dmq_curl()->get(handle, CURLINFO_RESPONSE_CODE, &answer->status);
+    if (code == CURLE_OK) code = dmq_curl()->get(handle, CURLINFO_RESPONSE_CODE, &transfer->status);
     // Before libcurl 7.66 this fails, and the answer has no Retry-After.
-    if (code == CURLE_OK) dmq_curl()->get(handle, retry_after, &answer->retry_seconds);
-    dmq_curl()->end(handle);
+    if (code == CURLE_OK) dmq_curl()->get(handle, retry_after, &transfer->retry_seconds);
+    // Forgets the options, and keeps the connections.
+    dmq_curl()->reset(handle);
     dmq_curl()->forget(headers);
     return code;
 }

@@ -12,6 +12,8 @@ public struct ClusterFacts: Sendable {
     public var contacts: [NodeContact] = []
     /// The results of `Finding.ofDirectory`.
     public var directories: [Finding] = []
+    /// The latest error of each broker whose requests to the object store fail.
+    public var storeFailures: [Int32: String] = [:]
     /// The results of `Finding.ofBroker`.
     public var standings: [Finding] = []
     /// The results of `Finding.ofBlocker`.

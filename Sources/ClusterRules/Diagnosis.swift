@@ -21,6 +21,7 @@ public struct Diagnosis: Sendable {
         examineQuorum()
         examineProcesses()
         for finding in facts.directories { addCause(finding) }
+        if let finding = Finding.ofStore(failures: facts.storeFailures) { addCause(finding) }
         examineNetwork()
         examineBrokers()
         examineVoters()

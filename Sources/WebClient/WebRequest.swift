@@ -1,8 +1,8 @@
-internal import CCurl
-
-/// A request to the web server of a token issuer or a collector, with libcurl.
+/// A request to the web server of a token issuer, a collector or an object store, with libcurl.
 public struct WebRequest: Sendable {
     let url: String
+    /// Nil: GET, or POST if there is content.
+    public var method: String?
     /// Whole lines, without control characters.
     public var headers = ["Accept: application/json"]
     /// For POST, a form unless a header names another type; nil: GET.
@@ -12,7 +12,10 @@ public struct WebRequest: Sendable {
     /// The certificates of `authorities`, if that file has another format than PEM.
     public var authoritiesPEM: String?
     var connectMilliseconds = 10_000
+    /// 0: no limit.
     public var totalMilliseconds = 10_000
+    /// Whether variables such as `https_proxy` apply.
+    public var usesProxy = true
 
     public init(url: String) { self.url = url }
 
@@ -27,27 +30,17 @@ public struct WebRequest: Sendable {
     /// Responses are key sets, tokens and status reports, which are far smaller.
     public static let maximumBodyByteCount = 1 << 20
 
-    private static let isReady = dmq_web_begin() != 0
-
     /// Waits for the answer: not for lanes.
     /// - Throws: why there is none, or none that fits `maximumBodyByteCount`.
     public func send() throws(WebError) -> Answer {
-        if !Self.isReady { throw WebError("\(url): libcurl is missing; install the package libcurl4") }
-        var body = [UInt8](repeating: 0, count: Self.maximumBodyByteCount)
-        var answer = dmq_web_answer()
-        let code = dmq_web_ask(
-            url, headers.map { $0 + "\0" }.joined(), content, content?.count ?? 0, authorities,
-            authoritiesPEM,
-            connectMilliseconds, totalMilliseconds, &body, body.count, &answer)
-        guard code == CURLE_OK else {
-            let reason =
-                code == CURLE_WRITE_ERROR
-                ? "the answer has more than \(body.count) bytes" : String(cString: dmq_web_error(code))
-            throw WebError("\(url): \(reason)")
+        let body = CollectedBody()
+        do throws(WebError) {
+            let (status, retrySeconds) = try WebConnection(for: url).perform(self, body)
+            return Answer(status: status, body: body.bytes, retrySeconds: retrySeconds)
+        } catch {
+            guard body.isTooLarge else { throw error }
+            throw WebError("\(url): the answer has more than \(Self.maximumBodyByteCount) bytes")
         }
-        return Answer(
-            status: answer.status, body: Array(body.prefix(answer.count)),
-            retrySeconds: Int(answer.retry_seconds))
     }
 }
 
@@ -55,6 +48,11 @@ public struct WebRequest: Sendable {
 public struct WebError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The URL and the cause.
     public let description: String
+    /// Whether the URL, a certificate or the installation is at fault, so that a retry cannot help.
+    public let isPermanent: Bool
 
-    init(_ description: String) { self.description = description }
+    init(_ description: String, isPermanent: Bool = false) {
+        self.description = description
+        self.isPermanent = isPermanent
+    }
 }

@@ -13,6 +13,7 @@ static long call(const char *name, long first, long second, long third) {
 PASS(curl_global_init)
 PASS(curl_easy_init)
 PASS(curl_easy_perform)
+PASS(curl_easy_reset)
 PASS(curl_easy_cleanup)
 PASS(curl_easy_strerror)
 PASS(curl_slist_append)

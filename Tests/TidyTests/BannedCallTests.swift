@@ -85,8 +85,8 @@ let bannedCalls: [BannedCall] = [
         in: { inSources($0) && $0.name != "Invariant.swift" }),
     BannedCall(
         ["Unsafe"], /\bUnsafe(?:Mutable)?(?:Raw)?(?:Buffer)?Pointer\b|\bwithUnsafe\w+/,
-        "use Span or RawSpan; unsafe pointers stay in SystemIO and RecordFormat",
-        in: { inLibraries($0) && $0.target != "SystemIO" && $0.target != "RecordFormat" }),
+        "use Span or RawSpan; unsafe pointers stay in SystemIO, RecordFormat and WebClient",
+        in: { inLibraries($0) && !["SystemIO", "RecordFormat", "WebClient"].contains($0.target) }),
     BannedCall(
         ["package"], /\bpackage +(?:func|var|let|struct|class|enum|protocol|init|final|static)\b/,
         "front doors are public: package members do not inline across modules",

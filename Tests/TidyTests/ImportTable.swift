@@ -57,6 +57,12 @@ let moduleRules: [ModuleRule] = [
         "ClusterMetadata", level: 3,
         ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
     ModuleRule("ClusterRules", level: 2, ["Base", "Names", "RecordFormat"]),
+    ModuleRule(
+        "ObjectStore", level: 3,
+        [
+            "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
+            "WebClient", "COpenSSL",
+        ]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
         "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),

@@ -124,16 +124,8 @@ public final class TokenSource: Sendable, CustomStringConvertible {
 
     /// As HTML forms have it (application/x-www-form-urlencoded).
     private static func escaped(_ text: String) -> String {
-        text.utf8.map { byte in
-            switch byte {
-            case UInt8(ascii: " "): "+"
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."),
-                UInt8(ascii: "_"), UInt8(ascii: "*"):
-                String(UnicodeScalar(byte))
-            default: (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-            }
-        }.joined()
+        let encoded = PercentText.encode(text, keeping: "-._* ")
+        return encoded.split(separator: " ", omittingEmptySubsequences: false).joined(separator: "+")
     }
 }
 

@@ -1,7 +1,22 @@
 /// Text of which some bytes are written as a percent sign and two digits (RFC 3986).
-enum PercentText {
+public enum PercentText {
+    /// Encodes all bytes but ASCII letters, digits and those of `kept`.
+    public static func encode(_ text: String, keeping kept: String = "-._~") -> String {
+        var result = ""
+        for byte in text.utf8 {
+            let letter = Character(UnicodeScalar(byte))
+            if letter.isASCII, letter.isLetter || letter.isNumber || kept.utf8.contains(byte) {
+                result.append(letter)
+            } else {
+                result += byte < 16 ? "%0" : "%"
+                result += String(byte, radix: 16, uppercase: true)
+            }
+        }
+        return result
+    }
+
     /// Nil where a percent sign has no digits, and for what is then no UTF-8 or has a byte of zero.
-    static func decode(_ text: some StringProtocol) -> String? {
+    public static func decode(_ text: some StringProtocol) -> String? {
         let bytes = Array(text.utf8)
         if !bytes.contains(UInt8(ascii: "%")) { return String(text) }
         var result: [UInt8] = []

@@ -1,0 +1,85 @@
+/// The source of the keys that sign requests to a bucket (`dmq.remote.storage.credentials`).
+public enum StoreCredentialsChoice: String, SettingChoice {
+    /// The first of the next three that has keys. It never asks a server.
+    case auto
+    case settings, environment, profile
+    case webIdentity = "web-identity"
+    case instance, container
+}
+
+/// The checksum with which a store verifies uploads (`dmq.remote.storage.checksum`).
+public enum StoreChecksumChoice: String, SettingChoice {
+    case auto, crc32c, md5
+}
+
+/// Access to the bucket of tiered storage.
+extension BrokerSettings {
+    public static let remoteStorageURL = BrokerSetting<String?>(
+        "dmq.remote.storage.url", default: nil,
+        meaning: "the location of tiered segments, `s3://BUCKET/PREFIX` or `file:///PATH`;"
+            + " the same on all brokers of a cluster")
+    public static let storeEndpoint = BrokerSetting<String?>(
+        "dmq.remote.storage.endpoint", default: nil,
+        meaning: "the URL of the S3 server; if not set, `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`,"
+            + " or AWS in the region")
+    public static let storeRegion = BrokerSetting<String?>(
+        "dmq.remote.storage.region", default: nil,
+        meaning: "the bucket's region; if not set, `AWS_REGION`, `AWS_DEFAULT_REGION`, or `us-east-1`")
+    public static let storePathStyle = BrokerSetting<Bool?>(
+        "dmq.remote.storage.path.style", default: nil,
+        meaning: "whether requests name the bucket in the path instead of the host name; if not set,"
+            + " they do with an endpoint, and for a bucket with a dot in its name")
+    public static let storeAuthorities = BrokerSetting<String?>(
+        "dmq.remote.storage.ca.location", default: nil,
+        meaning: "a PEM file with the CAs that verify the server's certificate; if not set, the system's CAs")
+    public static let storeCredentials = BrokerSetting<StoreCredentialsChoice>(
+        "dmq.remote.storage.credentials", default: .auto,
+        meaning: "the source of credentials; `auto` takes the first of `settings`, `environment` and"
+            + " `profile` that has keys")
+    public static let storeAccessKeyID = BrokerSetting<String?>(
+        "dmq.remote.storage.access.key.id", default: nil, meaning: "the ID of the access key")
+    public static let storeSecretKey = BrokerSetting<SettingSecret?>(
+        "dmq.remote.storage.secret.access.key", default: nil, meaning: "the secret of the access key")
+    public static let storeSessionToken = BrokerSetting<SettingSecret?>(
+        "dmq.remote.storage.session.token", default: nil, meaning: "the token of a temporary access key")
+    public static let storeProfile = BrokerSetting<String?>(
+        "dmq.remote.storage.profile", default: nil,
+        meaning: "the section of the credentials file; if not set, `AWS_PROFILE` or `default`")
+    public static let storeCredentialsFile = BrokerSetting<String?>(
+        "dmq.remote.storage.credentials.file", default: nil,
+        meaning: "the file with profiles, or with the token for `web-identity` or `container`;"
+            + " if not set, the one that AWS's tools use")
+    public static let storeCredentialsEndpoint = BrokerSetting<String?>(
+        "dmq.remote.storage.credentials.endpoint", default: nil,
+        meaning: "the URL of the service for `web-identity`, `instance` or `container`;"
+            + " if not set, the one that AWS's tools use")
+    public static let storeRole = BrokerSetting<String?>(
+        "dmq.remote.storage.role.arn", default: nil,
+        meaning: "the role that `web-identity` assumes; if not set, `AWS_ROLE_ARN`")
+    public static let storeChecksum = BrokerSetting<StoreChecksumChoice>(
+        "dmq.remote.storage.checksum", default: .auto,
+        meaning: "the checksum with which the server verifies uploads; `auto` takes `crc32c` if the server"
+            + " refuses a wrong one, and otherwise the slower `md5`")
+    public static let storeTimeoutMilliseconds = BrokerSetting<Int>(
+        "dmq.remote.storage.timeout.ms", default: 15_000, .integers(100...600_000), .milliseconds,
+        meaning: "milliseconds after which a request to the store fails unless it has transferred"
+            + " another MiB")
+    public static let storeRetries = BrokerSetting<Int>(
+        "dmq.remote.storage.retries", default: 3, .integers(0...20),
+        meaning: "how often a request to the store is repeated after a time-out or an error of the server")
+
+    static let objectStore = SettingFamily(
+        title: "Object store",
+        introduction: """
+            The bucket of [tiered storage](tiered-storage.md). Commands that take a bucket's URL accept these
+            settings too.
+            """,
+        settings: [
+            remoteStorageURL.descriptor, storeEndpoint.descriptor, storeRegion.descriptor,
+            storePathStyle.descriptor, storeAuthorities.descriptor, storeCredentials.descriptor,
+            storeAccessKeyID.descriptor, storeSecretKey.descriptor, storeSessionToken.descriptor,
+            storeProfile.descriptor, storeCredentialsFile.descriptor, storeCredentialsEndpoint.descriptor,
+            storeRole.descriptor, storeChecksum.descriptor, storeTimeoutMilliseconds.descriptor,
+            storeRetries.descriptor,
+        ])
+}
