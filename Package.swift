@@ -69,6 +69,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+    "RemoteLog",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
 ]
@@ -175,6 +176,9 @@ let package = Package(
                 "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
+        // Level 4: tiered storage: what to upload and delete, and the formats in the bucket.
+        library("RemoteLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+
         // Level 4: the controller, which changes the metadata.
         library(
             "RaftController",
@@ -192,6 +196,7 @@ let package = Package(
             "Broker",
             [
                 "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+                "ObjectStore", "RemoteLog",
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
@@ -295,6 +300,8 @@ let package = Package(
                 "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds",
                 "ClusterRules",
             ]),
+        tests(
+            "RemoteLogTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
@@ -324,6 +331,7 @@ let package = Package(
             "ClusterTests",
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+                "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
                 "SimulationKit", "CStableHashing", "SimulationSeeds",
             ]),

@@ -28,6 +28,8 @@ extension MetadataDelta {
         changedBrokers = brokers.filter { before.brokers[$0] != after.brokers[$0] }
         let features = Set(before.features.keys).union(after.features.keys)
         changedFeatures = features.filter { before.features[$0] != after.features[$0] }
+        let logs = Set(before.remoteLogs.logs.keys).union(after.remoteLogs.logs.keys)
+        remoteLogs = logs.filter { before.remoteLogs.logs[$0] != after.remoteLogs.logs[$0] }
         changesProducerIDs = before.nextProducerID != after.nextProducerID
         changesCredentials = before.credentials != after.credentials
         changesAccessControl = before.accessControl != after.accessControl

@@ -26,6 +26,7 @@ public struct MetadataDelta: Equatable, Sendable {
     /// The IDs of the brokers that registered, unregistered or changed.
     public internal(set) var changedBrokers: Set<Int32> = []
     public internal(set) var changedFeatures: Set<String> = []
+    public internal(set) var remoteLogs: Set<RemoteLogID> = []
     public internal(set) var changesProducerIDs = false
     public internal(set) var changesCredentials = false
     public internal(set) var changesAccessControl = false

@@ -49,6 +49,7 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var clientQuotas = ClientQuotasImage()
     public private(set) var credentials = CredentialsImage()
     public private(set) var accessControl = AccessControlImage()
+    public private(set) var remoteLogs = RemoteLogsImage()
     /// The sessions, leases and keys of the coordination service for applications.
     public private(set) var coordination = CoordinationImage()
     public private(set) var balancer = BalancerImage()
@@ -93,6 +94,8 @@ public struct MetadataImage: Equatable, Sendable {
             try applyToTopics(record, &delta)
         case .registerBroker, .unregisterBroker, .fenceBroker, .unfenceBroker, .brokerRegistrationChange:
             try applyToBrokers(record, &delta)
+        case .configuration(let record) where record.resourceType == RemoteLogsImage.resourceType:
+            if let id = remoteLogs.apply(record) { delta.remoteLogs.insert(id) }
         case .configuration(let record) where record.resourceType == CoordinationRecord.resourceType:
             try coordination.apply(try CoordinationRecord(record), noting: &delta.coordination)
         case .configuration(let record) where record.resourceType == BalancerImage.resourceType:
@@ -137,6 +140,7 @@ public struct MetadataImage: Equatable, Sendable {
         case .removeTopic(let record):
             let topic = try topics.remove(record.topicID)
             configurations.remove(.topic(topic.name))
+            remoteLogs.removeFolder(of: topic.id)
             delta.noteDeleted(topic)
         case .clearEligibleLeaders(let record):
             try topics.clearEligibleLeaders(record) { delta.noteChanged($0, $1) }
@@ -225,6 +229,7 @@ public struct MetadataImage: Equatable, Sendable {
         if let producerIDs { records.append(.producerIDs(producerIDs)) }
         credentials.appendRecords(to: &records)
         accessControl.appendRecords(to: &records)
+        remoteLogs.appendRecords(to: &records)
         coordination.appendRecords(to: &records)
         records += balancer.records(since: BalancerImage())
         try body(records)

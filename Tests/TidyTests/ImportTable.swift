@@ -79,6 +79,8 @@ let moduleRules: [ModuleRule] = [
             "DMQClient", "ClusterTools", "CSQLite",
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule(
+        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -94,6 +96,7 @@ let moduleRules: [ModuleRule] = [
         "Broker", level: 5,
         [
             "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+            "ObjectStore", "RemoteLog",
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
@@ -175,6 +178,9 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
             "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds", "ClusterRules",
         ], system: testing),
+    ModuleRule(
+        "RemoteLogTests", level: testLevel,
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"], system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
@@ -214,6 +220,7 @@ let moduleRules: [ModuleRule] = [
         "ClusterTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+            "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
             "SimulationKit", "CStableHashing", "SimulationSeeds",
         ], system: testing),
@@ -227,6 +234,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+            "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
         ],

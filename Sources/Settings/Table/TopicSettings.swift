@@ -75,6 +75,38 @@ public enum TopicSettings {
         broker: [SettingSynonym("log.cleaner.delete.retention.ms")],
         meaning: "milliseconds for which compaction keeps tombstones and transaction markers")
 
+    // MARK: Tiered storage
+
+    public static let remoteStorageEnable = TopicSetting<Bool>(
+        "remote.storage.enable", default: false,
+        meaning: "whether closed segments are uploaded to `dmq.remote.storage.url`; `retention.ms` and"
+            + " `retention.bytes` then cover both tiers")
+    public static let localRetentionMilliseconds = TopicSetting<Int64>(
+        "local.retention.ms", default: -2, .atLeast(-2), .milliseconds,
+        broker: [SettingSynonym("log.local.retention.ms")],
+        meaning: "an uploaded segment leaves the disk when its newest record is older than this many"
+            + " milliseconds; -1: no limit; -2: as `retention.ms`")
+    public static let localRetentionBytes = TopicSetting<Int64>(
+        "local.retention.bytes", default: -2, .atLeast(-2), .bytes,
+        broker: [SettingSynonym("log.local.retention.bytes")],
+        meaning: "the size in bytes of a replica beyond which uploaded segments leave the disk; -1: no"
+            + " limit; -2: as `retention.bytes`")
+    public static let remoteCopyDisable = TopicSetting<Bool>(
+        "remote.log.copy.disable", default: false,
+        meaning: "whether uploads are stopped; uploaded records stay readable until retention deletes them")
+    public static let remoteDeleteOnDisable = TopicSetting<Bool>(
+        "remote.log.delete.on.disable", default: false,
+        meaning: "must be true to switch `remote.storage.enable` off, which deletes the uploaded segments")
+    public static let remoteUploadMilliseconds = TopicSetting<Int64>(
+        "dmq.remote.upload.interval.ms", default: 3_600_000, .atLeast(1, or: -1), .milliseconds,
+        broker: [SettingSynonym("dmq.remote.upload.interval.ms")],
+        meaning: "the active segment of a tiered partition is closed and uploaded after this many"
+            + " milliseconds, even if it is idle; -1: never")
+    public static let remoteRestoreFolder = TopicSetting<String>(
+        "dmq.remote.restore.folder", default: "",
+        meaning: "the folder in the bucket whose segments a new topic takes over; `dmq restore` sets it,"
+            + " and the controller removes it when all partitions are restored")
+
     // MARK: Records
 
     public static let maximumMessageBytes = TopicSetting<Int>(
@@ -166,6 +198,9 @@ public enum TopicSettings {
         row(fileDeleteDelayMilliseconds), row(cleanupPolicy), row(retentionMilliseconds),
         row(retentionBytes), row(minimumCleanableDirtyRatio), row(minimumCompactionLagMilliseconds),
         row(maximumCompactionLagMilliseconds), row(deleteRetentionMilliseconds), row(maximumMessageBytes),
+        row(remoteStorageEnable), row(localRetentionMilliseconds), row(localRetentionBytes),
+        row(remoteCopyDisable), row(remoteDeleteOnDisable), row(remoteUploadMilliseconds),
+        row(remoteRestoreFolder),
         row(compressionType), row(gzipLevel), row(lz4Level), row(zstdLevel), row(timestampType),
         row(timestampBeforeMaximumMilliseconds), row(timestampAfterMaximumMilliseconds),
         row(recordValidation), row(durability), row(flushMessages), row(flushMilliseconds),

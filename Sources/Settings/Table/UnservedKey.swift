@@ -200,13 +200,9 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
-    private static let tiered = "there is no tiered storage"
     private static let shared = "there are no share groups"
     private static let elsewhere = [
-        UnservedKey(
-            "remote.log.storage.system.enable", .refusedUnless(["false"]), "\(tiered); remove the key"),
-        UnservedKey("remote.*", .ignored, tiered),
-        UnservedKey("log.local.retention.*", .ignored, "\(tiered); log.retention.* applies"),
+        UnservedKey("remote.*", .ignored, "tiered storage is built in; see dmq.remote.storage.url"),
         UnservedKey("group.share.*", .ignored, shared),
         UnservedKey("share.coordinator.*", .ignored, shared),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
@@ -223,15 +219,6 @@ public struct UnservedKey: Sendable {
     ]
 
     private static let ofTopics = [
-        UnservedKey(
-            "remote.storage.enable", .refusedUnless(["false"]), "\(tiered); remove the key", scope: .topic),
-        UnservedKey(
-            "remote.log.copy.disable", .refusedUnless(["false"]), "\(tiered); remove the key", scope: .topic),
-        UnservedKey(
-            "remote.log.delete.on.disable", .refusedUnless(["false"]), "\(tiered); remove the key",
-            scope: .topic),
-        UnservedKey("local.retention.ms", .ignored, "\(tiered); retention.ms applies", scope: .topic),
-        UnservedKey("local.retention.bytes", .ignored, "\(tiered); retention.bytes applies", scope: .topic),
         UnservedKey("message.format.version", .ignored, format, scope: .topic),
         UnservedKey("message.downconversion.enable", .ignored, format, scope: .topic),
         UnservedKey(

@@ -20,6 +20,7 @@ extension TopicSettingValues {
     /// Returns the error for topic settings that are valid individually but contradict each other.
     private static func conflict(in own: [String: String], _ broker: SettingValues) -> SettingError? {
         let values = TopicSettingValues(broker: broker, own: own, replicationFactor: 1)
+        if let text = values.tieringConflict { return .conflict(text) }
         let minimum = values[TopicSettings.minimumCompactionLagMilliseconds]
         let maximum = values[TopicSettings.maximumCompactionLagMilliseconds]
         if minimum <= maximum { return nil }

@@ -1,0 +1,2 @@
+import RemoteLog
+import Testing
