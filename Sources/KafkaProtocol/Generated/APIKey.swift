@@ -97,6 +97,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case coordinate = 200
     case balance = 201
     case reportLoad = 202
+    case commitRemoteLog = 230
 }
 
 extension APIKey {
@@ -307,6 +308,34 @@ extension APIKey {
         "Coordinate",  // 200 Coordinate
         "Balance",  // 201 Balance
         "ReportLoad",  // 202 ReportLoad
+        "",  // 203
+        "",  // 204
+        "",  // 205
+        "",  // 206
+        "",  // 207
+        "",  // 208
+        "",  // 209
+        "",  // 210
+        "",  // 211
+        "",  // 212
+        "",  // 213
+        "",  // 214
+        "",  // 215
+        "",  // 216
+        "",  // 217
+        "",  // 218
+        "",  // 219
+        "",  // 220
+        "",  // 221
+        "",  // 222
+        "",  // 223
+        "",  // 224
+        "",  // 225
+        "",  // 226
+        "",  // 227
+        "",  // 228
+        "",  // 229
+        "CommitRemoteLog",  // 230 CommitRemoteLog
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -516,6 +545,34 @@ extension APIKey {
         0...0,  // 200 Coordinate
         0...0,  // 201 Balance
         0...0,  // 202 ReportLoad
+        0...0,  // 203
+        0...0,  // 204
+        0...0,  // 205
+        0...0,  // 206
+        0...0,  // 207
+        0...0,  // 208
+        0...0,  // 209
+        0...0,  // 210
+        0...0,  // 211
+        0...0,  // 212
+        0...0,  // 213
+        0...0,  // 214
+        0...0,  // 215
+        0...0,  // 216
+        0...0,  // 217
+        0...0,  // 218
+        0...0,  // 219
+        0...0,  // 220
+        0...0,  // 221
+        0...0,  // 222
+        0...0,  // 223
+        0...0,  // 224
+        0...0,  // 225
+        0...0,  // 226
+        0...0,  // 227
+        0...0,  // 228
+        0...0,  // 229
+        0...0,  // 230 CommitRemoteLog
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -725,5 +782,33 @@ extension APIKey {
         0,  // 200 Coordinate
         0,  // 201 Balance
         0,  // 202 ReportLoad
+        Int16.max,  // 203
+        Int16.max,  // 204
+        Int16.max,  // 205
+        Int16.max,  // 206
+        Int16.max,  // 207
+        Int16.max,  // 208
+        Int16.max,  // 209
+        Int16.max,  // 210
+        Int16.max,  // 211
+        Int16.max,  // 212
+        Int16.max,  // 213
+        Int16.max,  // 214
+        Int16.max,  // 215
+        Int16.max,  // 216
+        Int16.max,  // 217
+        Int16.max,  // 218
+        Int16.max,  // 219
+        Int16.max,  // 220
+        Int16.max,  // 221
+        Int16.max,  // 222
+        Int16.max,  // 223
+        Int16.max,  // 224
+        Int16.max,  // 225
+        Int16.max,  // 226
+        Int16.max,  // 227
+        Int16.max,  // 228
+        Int16.max,  // 229
+        0,  // 230 CommitRemoteLog
     ]
 }

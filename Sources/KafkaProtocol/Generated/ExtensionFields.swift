@@ -389,6 +389,52 @@ public enum PlacementField {
     }
 }
 
+/// In `DescribeLogDirsResponse`: Why tiered storage does not work on this broker. Left out while it does.
+public enum RemoteFailureField {
+    public static let tag: UInt32 = 10031
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `DescribeLogDirsResponse.DescribeLogDirsPartition`: From the leader of a tiered partition: the
+/// numbers of `RemoteLogReport`.
+public enum RemoteLogField {
+    public static let tag: UInt32 = 10030
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
+/// In `DescribeLogDirsResponse`: From a broker with tiered storage: the numbers of `RemoteStorageReport`.
+public enum RemoteStorageField {
+    public static let tag: UInt32 = 10030
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `ListOffsetsResponse.ListOffsetsPartitionResponse`: For the replica ID -2: the size of the log and
 /// what retention deletes next, see `RetentionReport`.
 public enum RetentionReportField {
@@ -498,5 +544,21 @@ public enum UnreadRecordsField {
     /// Nil without the field.
     public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
         fields.numbers(tag: tag)
+    }
+}
+
+/// In `ReportLoadRequest.Partition`: The part of `bytes` that is in tiered storage too, and that a new
+/// replica does not copy. Left out if 0.
+public enum UploadedBytesField {
+    public static let tag: UInt32 = 10030
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
     }
 }

@@ -98,6 +98,7 @@ public enum MessageCatalog {
         CoordinateRequest.self,
         BalanceRequest.self,
         ReportLoadRequest.self,
+        CommitRemoteLogRequest.self,
     ]
 
     /// By API key.
@@ -195,6 +196,7 @@ public enum MessageCatalog {
         CoordinateResponse.self,
         BalanceResponse.self,
         ReportLoadResponse.self,
+        CommitRemoteLogResponse.self,
     ]
 
     /// By name.
