@@ -73,6 +73,8 @@ let moduleRules: [ModuleRule] = [
             "DMQClient", "ClusterTools", "CSQLite",
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule(
+        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -91,7 +93,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing",
+            "ClusterRules", "Balancing", "Mirror",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,

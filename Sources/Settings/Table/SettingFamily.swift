@@ -11,7 +11,7 @@ public enum BrokerSettings {
     /// All families of settings, in the order of docs/configuration.md.
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
-        compaction, cluster, balancer, groups, transactions, quotas, telemetry,
+        compaction, cluster, balancer, mirrors, groups, transactions, quotas, telemetry,
     ]
 
     static let topicDefaults = SettingFamily(
