@@ -81,6 +81,8 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule(
         "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+    ModuleRule(
+        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -100,7 +102,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing",
+            "ClusterRules", "Balancing", "Mirror",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,

@@ -12,7 +12,7 @@ public enum BrokerSettings {
     public static let families: [SettingFamily] = [
         node, network, security, tls, tokens, delegationTokens, access, http, topics, logs, topicDefaults,
         objectStore, tiering,
-        compaction, cluster, balancer, groups, transactions, quotas, telemetry,
+        compaction, cluster, balancer, mirrors, groups, transactions, quotas, telemetry,
     ]
 
     static let topicDefaults = SettingFamily(
