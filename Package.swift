@@ -160,6 +160,9 @@ let package = Package(
                 "WebClient", "COpenSSL",
             ]),
 
+        // Level 3: the delivery state of share partitions, as a state machine without I/O.
+        library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+
         // Level 3: the balancer's planner, as a pure function.
         library("Balancing", ["Base", "Names", "RecordFormat"]),
 
@@ -189,7 +192,7 @@ let package = Package(
             ]),
 
         // Level 4: groups, committed offsets and transactions.
-        library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+        library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
         // Level 4: the decisions of mirrors, as pure functions.
         library("Mirror", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
@@ -203,7 +206,7 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Mirror",
+                "ClusterRules", "Balancing", "Mirror", "Queues",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.
@@ -312,7 +315,7 @@ let package = Package(
             ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests",
-            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"]),
+            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"]),
         tests(
             "BrokerTests",
             [

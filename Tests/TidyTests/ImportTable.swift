@@ -93,7 +93,8 @@ let moduleRules: [ModuleRule] = [
             "ClusterMetadata", "ClusterRules",
             "RaftConsensus",
         ]),
-    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Queues", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
     ModuleRule(
         "Broker", level: 5,
         [
@@ -102,7 +103,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing", "Mirror",
+            "ClusterRules", "Balancing", "Mirror", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -207,7 +208,7 @@ let moduleRules: [ModuleRule] = [
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,
-        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"],
+        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"],
         system: testing),
     ModuleRule(
         "BrokerTests", level: testLevel,

@@ -200,11 +200,10 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
-    private static let shared = "there are no share groups"
     private static let elsewhere = [
         UnservedKey("remote.*", .ignored, "tiered storage is built in; see dmq.remote.storage.url"),
-        UnservedKey("group.share.*", .ignored, shared),
-        UnservedKey("share.coordinator.*", .ignored, shared),
+        UnservedKey("group.share.*", .ignored, "share groups need no such tuning"),
+        UnservedKey("share.coordinator.*", .ignored, "the share coordinator needs no such tuning"),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
         UnservedKey(
             "transaction.two.phase.commit.enable", .refusedUnless(["false"]),
