@@ -274,3 +274,24 @@ extension DeleteShareGroupStateResponse: CodedResponse {
         return codes
     }
 }
+
+extension DeleteShareGroupStateRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.results = self.topics.map { asked1 in
+            var result1 = Response.DeleteStateResult()
+            result1.topicID = asked1.topicID
+            result1.partitions = asked1.partitions.map { asked2 in
+                var result2 = Response.PartitionResult()
+                result2.partition = asked2.partition
+                result2.errorCode = code
+                result2.errorMessage = code.message
+                return result2
+            }
+            return result1
+        }
+        return response
+    }
+}

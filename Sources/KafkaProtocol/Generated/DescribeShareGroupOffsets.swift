@@ -307,7 +307,7 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
         /// In all versions.
         public var leaderEpoch: LeaderEpoch
 
-        /// In versions 1+.
+        /// In versions 1+, left out where a version lacks it.
         public var lag: Int64
 
         /// In all versions.
@@ -354,11 +354,7 @@ public struct DescribeShareGroupOffsetsResponse: ResponseMessage {
             writer.int32(partitionIndex)
             writer.int64(startOffset.rawValue)
             writer.int32(leaderEpoch.rawValue)
-            if version == 1 {
-                writer.int64(lag)
-            } else if lag != -1 {
-                throw writer.cannotCarry("lag")
-            }
+            if version == 1 { writer.int64(lag) }
             writer.int16(errorCode.rawValue)
             try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
             try writer.taggedFields(unknownTaggedFields)

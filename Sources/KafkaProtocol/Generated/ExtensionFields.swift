@@ -35,6 +35,22 @@ public enum AskingClusterField {
     }
 }
 
+/// In `DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePartition`: With order per key:
+/// the key that most records wait for.
+public enum BlockingKeyField {
+    public static let tag: UInt32 = 10026
+
+    /// The field, for `unknownTaggedFields`. Its value has exactly these bytes.
+    public static func make(bytes: [UInt8]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: bytes)
+    }
+
+    /// Nil without the field.
+    public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
+        fields.bytes(tag: tag)
+    }
+}
+
 /// In `BrokerRegistrationChangeRecord`: The demotions of the broker, which replace its previous ones: see
 /// `BrokerStanding`.
 /// In `RegisterBrokerRecord`: The demotions of the broker, which replace its previous ones: see
@@ -130,6 +146,26 @@ public enum CrashedReplicasField {
     /// Nil without the field.
     public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
         fields.bytes(tag: tag)
+    }
+}
+
+/// In `ReadShareGroupStateResponse.PartitionResult`: The number of records that were rejected or ran out of
+/// attempts.
+/// In `ShareSnapshotValue`: The number of records that were rejected or ran out of attempts.
+/// In `ShareUpdateValue`: The number of records that were rejected or ran out of attempts.
+/// In `WriteShareGroupStateRequest.PartitionData`: The number of records that were rejected or ran out of
+/// attempts.
+public enum DeadCountField {
+    public static let tag: UInt32 = 10021
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
     }
 }
 
@@ -357,6 +393,21 @@ public enum OtherPrincipalField {
     }
 }
 
+/// In `ShareSnapshotValue`: The state batches continue in the updates that follow. Earlier ones stay valid.
+public enum PartialSnapshotField {
+    public static let tag: UInt32 = 10023
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `DescribeClusterRequest`: A broker asks whether another one is there: its node ID, and the offset
 /// after its last metadata record. The response lists no brokers.
 public enum PeerPingField {
@@ -386,6 +437,38 @@ public enum PlacementField {
     /// Nil without the field.
     public static func bytes(in fields: [UnknownTaggedField]) -> [UInt8]? {
         fields.bytes(tag: tag)
+    }
+}
+
+/// In `DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePartition`: The numbers of
+/// records in each state: see QueueFigures.
+public enum QueueFiguresField {
+    public static let tag: UInt32 = 10025
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
+/// In `DescribeShareGroupOffsetsRequest`: Between brokers: the receiver answers as the leader of the
+/// partitions, not as the coordinator of the groups.
+public enum QueueLeaderQuestionField {
+    public static let tag: UInt32 = 10024
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
     }
 }
 
@@ -451,6 +534,28 @@ public enum RetentionReportField {
     }
 }
 
+/// In `ReadShareGroupStateResponse.StateBatch`: The end of the back-off of these records, in milliseconds
+/// since the Unix epoch.
+/// In `ShareSnapshotValue.StateBatch`: The end of the back-off of these records, in milliseconds since the
+/// Unix epoch.
+/// In `ShareUpdateValue.StateBatch`: The end of the back-off of these records, in milliseconds since the
+/// Unix epoch.
+/// In `WriteShareGroupStateRequest.StateBatch`: The end of the back-off of these records, in milliseconds
+/// since the Unix epoch.
+public enum RetryTimeField {
+    public static let tag: UInt32 = 10020
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `DescribeClusterResponse`: In the response to a ping: metadata that the sender lacks have fenced or
 /// demoted it.
 public enum SenderDeposedField {
@@ -464,6 +569,22 @@ public enum SenderDeposedField {
     /// Whether the field is present.
     public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
         fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `ReadShareGroupStateRequest.PartitionData`: Asks for one page of the state batches, from this offset
+/// on.
+public enum StatePageField {
+    public static let tag: UInt32 = 10022
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ offset: Offset) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: offset.rawValue)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Offset? {
+        fields.number(tag: tag).map { Offset($0) }
     }
 }
 

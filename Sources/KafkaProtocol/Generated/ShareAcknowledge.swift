@@ -240,7 +240,7 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
     /// In all versions, may be null.
     public var errorMessage: String?
 
-    /// In versions 2+.
+    /// In versions 2+, left out where a version lacks it.
     public var acquisitionLockTimeoutMilliseconds: Int32
 
     /// In all versions.
@@ -289,11 +289,7 @@ public struct ShareAcknowledgeResponse: ResponseMessage {
         writer.int32(throttleTimeMilliseconds)
         writer.int16(errorCode.rawValue)
         try writer.optionalString(errorMessage, "errorMessage", mayBeNull: true)
-        if version == 2 {
-            writer.int32(acquisitionLockTimeoutMilliseconds)
-        } else if acquisitionLockTimeoutMilliseconds != 0 {
-            throw writer.cannotCarry("acquisitionLockTimeoutMilliseconds")
-        }
+        if version == 2 { writer.int32(acquisitionLockTimeoutMilliseconds) }
         try writer.structures(responses, "responses")
         try writer.structures(nodeEndpoints, "nodeEndpoints")
         try writer.taggedFields(unknownTaggedFields)

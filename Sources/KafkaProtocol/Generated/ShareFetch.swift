@@ -40,7 +40,7 @@ public struct ShareFetchRequest: RequestMessage {
     /// In all versions.
     public var batchSize: Int32
 
-    /// In versions 2+.
+    /// In versions 2+, left out where a version lacks it.
     public var shareAcquireMode: Int8
 
     /// In versions 2+.
@@ -113,11 +113,7 @@ public struct ShareFetchRequest: RequestMessage {
         writer.int32(maxBytes)
         writer.int32(maxRecords)
         writer.int32(batchSize)
-        if version == 2 {
-            writer.int8(shareAcquireMode)
-        } else if shareAcquireMode != 0 {
-            throw writer.cannotCarry("shareAcquireMode")
-        }
+        if version == 2 { writer.int8(shareAcquireMode) }
         if version == 2 {
             writer.bool(isRenewAck)
         } else if isRenewAck {

@@ -116,7 +116,7 @@ public struct WriteShareGroupStateRequest: RequestMessage {
         /// In all versions.
         public var startOffset: Offset
 
-        /// In versions 1+.
+        /// In versions 1+, left out where a version lacks it.
         public var deliveryCompleteCount: Int32
 
         /// In all versions.
@@ -161,11 +161,7 @@ public struct WriteShareGroupStateRequest: RequestMessage {
             writer.int32(stateEpoch)
             writer.int32(leaderEpoch.rawValue)
             writer.int64(startOffset.rawValue)
-            if version == 1 {
-                writer.int32(deliveryCompleteCount)
-            } else if deliveryCompleteCount != -1 {
-                throw writer.cannotCarry("deliveryCompleteCount")
-            }
+            if version == 1 { writer.int32(deliveryCompleteCount) }
             try writer.structures(stateBatches, "stateBatches")
             try writer.taggedFields(unknownTaggedFields)
         }
@@ -376,5 +372,26 @@ extension WriteShareGroupStateResponse: CodedResponse {
             }
         }
         return codes
+    }
+}
+
+extension WriteShareGroupStateRequest {
+    /// The response that rejects the whole request with an error.
+    @_optimize(none)
+    public func errorResponse(_ code: ErrorCode) -> Response? {
+        var response = Response()
+        response.results = self.topics.map { asked1 in
+            var result1 = Response.WriteStateResult()
+            result1.topicID = asked1.topicID
+            result1.partitions = asked1.partitions.map { asked2 in
+                var result2 = Response.PartitionResult()
+                result2.partition = asked2.partition
+                result2.errorCode = code
+                result2.errorMessage = code.message
+                return result2
+            }
+            return result1
+        }
+        return response
     }
 }

@@ -9,30 +9,37 @@ public struct ShareGroupMetadataValue: Message {
     public static let name: StaticString = "ShareGroupMetadataValue"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let minimumByteCount = 5
+    public static let minimumByteCount = 13
 
     /// In all versions.
     public var epoch: Int32
+
+    /// In all versions.
+    public var metadataHash: Int64
 
     /// Tagged fields that this code does not know, by rising tags.
     public var unknownTaggedFields: [UnknownTaggedField] = []
 
     public init(
-        epoch: Int32 = 0
+        epoch: Int32 = 0,
+        metadataHash: Int64 = 0
     ) {
         self.epoch = epoch
+        self.metadataHash = metadataHash
     }
 
     @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
         epoch = try reader.int32("epoch")
+        metadataHash = try reader.int64("metadataHash")
         unknownTaggedFields = try reader.taggedFields()
     }
 
     @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
         writer.int32(epoch)
+        writer.int64(metadataHash)
         try writer.taggedFields(unknownTaggedFields)
     }
 }

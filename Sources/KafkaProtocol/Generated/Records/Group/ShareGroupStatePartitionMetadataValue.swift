@@ -10,7 +10,10 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
     public static let name: StaticString = "ShareGroupStatePartitionMetadataValue"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let minimumByteCount = 3
+    public static let minimumByteCount = 4
+
+    /// In all versions.
+    public var initializingTopics: [InitializingTopic]
 
     /// In all versions.
     public var initializedTopics: [TopicPartitionsDescription]
@@ -22,9 +25,11 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
     public var unknownTaggedFields: [UnknownTaggedField] = []
 
     public init(
+        initializingTopics: [InitializingTopic] = [],
         initializedTopics: [TopicPartitionsDescription] = [],
         deletingTopics: [TopicDescription] = []
     ) {
+        self.initializingTopics = initializingTopics
         self.initializedTopics = initializedTopics
         self.deletingTopics = deletingTopics
     }
@@ -32,6 +37,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
     @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
+        initializingTopics = try reader.structures("initializingTopics")
         initializedTopics = try reader.structures("initializedTopics")
         deletingTopics = try reader.structures("deletingTopics")
         unknownTaggedFields = try reader.taggedFields()
@@ -39,6 +45,7 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
 
     @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
+        try writer.structures(initializingTopics, "initializingTopics")
         try writer.structures(initializedTopics, "initializedTopics")
         try writer.structures(deletingTopics, "deletingTopics")
         try writer.taggedFields(unknownTaggedFields)
@@ -46,10 +53,55 @@ public struct ShareGroupStatePartitionMetadataValue: Message {
 
     @_optimize(none)
     public static func == (lhs: Self, rhs: Self) -> Bool {
+        if lhs.initializingTopics != rhs.initializingTopics { return false }
         if lhs.initializedTopics != rhs.initializedTopics { return false }
         if lhs.deletingTopics != rhs.deletingTopics { return false }
         if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
+    }
+
+    /// What `initializingTopics` holds.
+    public struct InitializingTopic: WireStructure {
+        public static let minimumByteCount = 19
+
+        /// In all versions.
+        public var topicID: TopicID
+
+        /// In all versions.
+        public var topicName: String
+
+        /// In all versions.
+        public var partitions: [Int32]
+
+        /// Tagged fields that this code does not know, by rising tags.
+        public var unknownTaggedFields: [UnknownTaggedField] = []
+
+        public init(
+            topicID: TopicID = TopicID(.zero),
+            topicName: String = "",
+            partitions: [Int32] = []
+        ) {
+            self.topicID = topicID
+            self.topicName = topicName
+            self.partitions = partitions
+        }
+
+        @_optimize(none)
+        public init(from reader: inout MessageReader) throws(ProtocolError) {
+            self.init()
+            topicID = TopicID(try reader.uuid("topicID"))
+            topicName = try reader.string("topicName")
+            partitions = try reader.scalars("partitions")
+            unknownTaggedFields = try reader.taggedFields()
+        }
+
+        @_optimize(none)
+        public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
+            writer.uuid(topicID.rawValue)
+            try writer.string(topicName, "topicName")
+            try writer.scalars(partitions, "partitions")
+            try writer.taggedFields(unknownTaggedFields)
+        }
     }
 
     /// What `initializedTopics` holds.

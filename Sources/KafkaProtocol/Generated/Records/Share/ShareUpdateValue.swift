@@ -10,16 +10,19 @@ public struct ShareUpdateValue: Message {
     public static let name: StaticString = "ShareUpdateValue"
     public static let versions: ClosedRange<Int16> = 0...0
     public static let firstFlexibleVersion: Int16 = 0
-    public static let minimumByteCount = 16
+    public static let minimumByteCount = 18
 
     /// In all versions.
-    public var snapshotEpoch: UInt16
+    public var snapshotEpoch: Int32
 
     /// In all versions.
     public var leaderEpoch: LeaderEpoch
 
     /// In all versions.
     public var startOffset: Offset
+
+    /// In all versions, as the tagged field 0.
+    public var deliveryCompleteCount: Int32
 
     /// In all versions.
     public var stateBatches: [StateBatch]
@@ -28,34 +31,50 @@ public struct ShareUpdateValue: Message {
     public var unknownTaggedFields: [UnknownTaggedField] = []
 
     public init(
-        snapshotEpoch: UInt16 = 0,
+        snapshotEpoch: Int32 = 0,
         leaderEpoch: LeaderEpoch = LeaderEpoch(0),
         startOffset: Offset = Offset(0),
+        deliveryCompleteCount: Int32 = -1,
         stateBatches: [StateBatch] = []
     ) {
         self.snapshotEpoch = snapshotEpoch
         self.leaderEpoch = leaderEpoch
         self.startOffset = startOffset
+        self.deliveryCompleteCount = deliveryCompleteCount
         self.stateBatches = stateBatches
     }
 
     @_optimize(none)
     public init(from reader: inout MessageReader) throws(ProtocolError) {
         self.init()
-        snapshotEpoch = try reader.uint16("snapshotEpoch")
+        snapshotEpoch = try reader.int32("snapshotEpoch")
         leaderEpoch = LeaderEpoch(try reader.int32("leaderEpoch"))
         startOffset = Offset(try reader.int64("startOffset"))
         stateBatches = try reader.structures("stateBatches")
-        unknownTaggedFields = try reader.taggedFields()
+        var tags = try reader.beginTaggedFields()
+        while let tag = try reader.nextTag(&tags) {
+            switch tag {
+            case 0:
+                deliveryCompleteCount = try reader.int32("deliveryCompleteCount")
+            default: unknownTaggedFields.append(try reader.unknownTaggedField(tags))
+            }
+            try reader.endTag(tags)
+        }
     }
 
     @_optimize(none)
     public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
-        writer.uint16(snapshotEpoch)
+        writer.int32(snapshotEpoch)
         writer.int32(leaderEpoch.rawValue)
         writer.int64(startOffset.rawValue)
         try writer.structures(stateBatches, "stateBatches")
-        try writer.taggedFields(unknownTaggedFields)
+        var tags = writer.beginTaggedFields(unknownTaggedFields)
+        if deliveryCompleteCount != -1 {
+            try writer.beginTag(0, &tags)
+            writer.int32(deliveryCompleteCount)
+            writer.endTag(&tags)
+        }
+        try writer.endTaggedFields(&tags)
     }
 
     @_optimize(none)
@@ -63,6 +82,7 @@ public struct ShareUpdateValue: Message {
         if lhs.snapshotEpoch != rhs.snapshotEpoch { return false }
         if lhs.leaderEpoch != rhs.leaderEpoch { return false }
         if lhs.startOffset != rhs.startOffset { return false }
+        if lhs.deliveryCompleteCount != rhs.deliveryCompleteCount { return false }
         if lhs.stateBatches != rhs.stateBatches { return false }
         if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
         return true
