@@ -56,7 +56,7 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var features: [String: Int16] = [:]
     /// The first producer ID that has not been allocated to any broker.
     public private(set) var nextProducerID = ProducerID(0)
-    private var controllers: [Int32: RegisterControllerRecord] = [:]
+    private(set) var controllers: [Int32: RegisterControllerRecord] = [:]
     private var producerIDs: ProducerIDsRecord?
 
     public init() {}
