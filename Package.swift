@@ -69,6 +69,7 @@ func tests(
 
 let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+    "RemoteLog",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
 ]
@@ -151,6 +152,14 @@ let package = Package(
         // Level 3: placement, drain, health, lag and offset reset, as pure functions.
         library("ClusterRules", ["Base", "Names", "RecordFormat"]),
 
+        // Level 3: buckets of S3, and folders that stand for them.
+        library(
+            "ObjectStore",
+            [
+                "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
+                "WebClient", "COpenSSL",
+            ]),
+
         // Level 3: the delivery state of share partitions, as a state machine without I/O.
         library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
 
@@ -170,6 +179,9 @@ let package = Package(
                 "NodeLinks",
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
+        // Level 4: tiered storage: what to upload and delete, and the formats in the bucket.
+        library("RemoteLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+
         // Level 4: the controller, which changes the metadata.
         library(
             "RaftController",
@@ -182,15 +194,19 @@ let package = Package(
         // Level 4: groups, committed offsets and transactions.
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
+        // Level 4: the decisions of mirrors, as pure functions.
+        library("Mirror", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+
         // Level 5: the node.
         library(
             "Broker",
             [
                 "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+                "ObjectStore", "RemoteLog",
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Queues",
+                "ClusterRules", "Balancing", "Mirror", "Queues",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.
@@ -290,6 +306,8 @@ let package = Package(
                 "ClusterMetadata", "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds",
                 "ClusterRules",
             ]),
+        tests(
+            "RemoteLogTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
@@ -319,6 +337,7 @@ let package = Package(
             "ClusterTests",
             [
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+                "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
                 "SimulationKit", "CStableHashing", "SimulationSeeds",
             ]),

@@ -200,12 +200,8 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
-    private static let tiered = "there is no tiered storage"
     private static let elsewhere = [
-        UnservedKey(
-            "remote.log.storage.system.enable", .refusedUnless(["false"]), "\(tiered); remove the key"),
-        UnservedKey("remote.*", .ignored, tiered),
-        UnservedKey("log.local.retention.*", .ignored, "\(tiered); log.retention.* applies"),
+        UnservedKey("remote.*", .ignored, "tiered storage is built in; see dmq.remote.storage.url"),
         UnservedKey("group.share.*", .ignored, "share groups need no such tuning"),
         UnservedKey("share.coordinator.*", .ignored, "the share coordinator needs no such tuning"),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
@@ -222,15 +218,6 @@ public struct UnservedKey: Sendable {
     ]
 
     private static let ofTopics = [
-        UnservedKey(
-            "remote.storage.enable", .refusedUnless(["false"]), "\(tiered); remove the key", scope: .topic),
-        UnservedKey(
-            "remote.log.copy.disable", .refusedUnless(["false"]), "\(tiered); remove the key", scope: .topic),
-        UnservedKey(
-            "remote.log.delete.on.disable", .refusedUnless(["false"]), "\(tiered); remove the key",
-            scope: .topic),
-        UnservedKey("local.retention.ms", .ignored, "\(tiered); retention.ms applies", scope: .topic),
-        UnservedKey("local.retention.bytes", .ignored, "\(tiered); retention.bytes applies", scope: .topic),
         UnservedKey("message.format.version", .ignored, format, scope: .topic),
         UnservedKey("message.downconversion.enable", .ignored, format, scope: .topic),
         UnservedKey(
