@@ -238,10 +238,11 @@ public final class SharePartition {
 
     // MARK: Dead letters
 
-    /// The first records whose dead letters are due. Their failure is stored, so no leader delivers them again.
-    public func dueDeadLetters(limit: Int) -> [(offset: Int64, failure: Failure)] {
+    /// The first records whose dead letters are due. Their failure is stored, so no leader delivers them
+    /// again.
+    public func dueDeadLetters(from start: Int64, limit: Int) -> [(offset: Int64, failure: Failure)] {
         var due: [(offset: Int64, failure: Failure)] = []
-        for run in archiving.runs(in: 0..<Int64.max, limit: limit) where run.value.isStored {
+        for run in archiving.runs(in: start..<Int64.max, limit: limit) where run.value.isStored {
             for offset in run.offsets.prefix(limit - due.count) { due.append((offset, run.value)) }
         }
         return due

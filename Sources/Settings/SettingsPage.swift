@@ -50,6 +50,12 @@ public enum SettingsPage {
             name: "transaction.state.log.min.isr", kafka: "2",
             reason: "a cluster of fewer than three brokers works"),
         Difference(
+            name: "share.coordinator.state.topic.replication.factor", kafka: "3",
+            reason: "a cluster of fewer than three brokers works"),
+        Difference(
+            name: "share.coordinator.state.topic.min.isr", kafka: "2",
+            reason: "a cluster of fewer than three brokers works"),
+        Difference(
             name: "replica.lag.time.max.ms", kafka: "30000",
             reason: "a stalled follower delays producers for ten seconds instead of thirty"),
         Difference(

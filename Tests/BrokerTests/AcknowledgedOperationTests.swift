@@ -12,6 +12,7 @@ struct AcknowledgedOperationTests {
     private static let settings = [
         (key: "group.initial.rebalance.delay.ms", value: "0"), ("controlled.shutdown.enable", "false"),
         ("offsets.topic.num.partitions", "1"), ("transaction.state.log.num.partitions", "1"),
+        ("share.coordinator.state.topic.num.partitions", "1"),
     ]
 
     /// Carries out the operation on a new node whose power goes at a change of the disk, and checks the rest.

@@ -38,11 +38,12 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         }
     }
 
-    static let all = records + topics + groups + transactions + cluster
+    static let all = records + topics + groups + transactions + cluster + queues
 
     /// Reads, and requests whose effect ends with the connection, a member's session or the node.
     static let changesNothing: Set<APIKey> = [
         .fetch, .listOffsets, .metadata, .offsetFetch, .findCoordinator, .joinGroup, .heartbeat, .leaveGroup,
+        .shareGroupDescribe, .describeShareGroupOffsets, .readShareGroupStateSummary,
         .describeGroups, .listGroups, .apiVersions, .offsetForLeaderEpoch, .describeConfigs, .describeLogDirs,
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,

@@ -21,6 +21,10 @@ import Testing
         .produce, .joinGroup, .heartbeat, .syncGroup, .consumerGroupHeartbeat, .initProducerID,
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .txnOffsetCommit, .saslHandshake, .saslAuthenticate,
         .getTelemetrySubscriptions, .pushTelemetry,
+        // Share groups.
+        .shareGroupHeartbeat, .shareGroupDescribe, .shareFetch, .shareAcknowledge, .describeShareGroupOffsets,
+        .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState,
+        .readShareGroupStateSummary,
         // Between nodes.
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
@@ -206,6 +210,8 @@ import Testing
                 groupID: "reset", topics: [.init(name: "kept", partitions: [.init(partitionIndex: 0)])]),
             version: 0)
         _ = try client.ask(DeleteGroupsRequest(groupsNames: ["reset"]), version: 2)
+        _ = try client.ask(AlterShareGroupOffsetsRequest(groupID: "queue"), version: 0)
+        _ = try client.ask(DeleteShareGroupOffsetsRequest(groupID: "queue"), version: 0)
         _ = try client.ask(
             JoinGroupRequest(
                 groupID: "static", sessionTimeoutMilliseconds: 10_000, rebalanceTimeoutMilliseconds: 10_000,

@@ -128,7 +128,7 @@ struct ConsumerGroupTests {
         let node = try TestNode(in: directory)
         let client = try node.client()
         #expect(try alter(client, "heartbeat.interval.ms", "14000").0 == .none)
-        let found = try settings(client)
+        let found = try settings(client).filter { $0.name.hasPrefix("consumer.") }
         #expect(found.map(\.name) == ["consumer.heartbeat.interval.ms", "consumer.session.timeout.ms"])
         #expect(found.map(\.value) == ["14000", "45000"])
         // DYNAMIC_GROUP_CONFIG and DEFAULT_CONFIG.

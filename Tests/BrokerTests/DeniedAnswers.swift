@@ -33,6 +33,10 @@ let deniedAnswers: [APIKey: String?] = [
     .deleteGroups: "results[groupID=none errorCode=30, groupID=s errorCode=30]",
     .offsetCommit: "topics[topicID=ID partitions[errorCode=30]]",
     .offsetFetch: "groups[groupID=s errorCode=30, groupID=t errorCode=30]",
+    .shareGroupHeartbeat: "errorCode=30", .shareFetch: "errorCode=30", .shareAcknowledge: "errorCode=30",
+    .alterShareGroupOffsets: "errorCode=30", .deleteShareGroupOffsets: "errorCode=30",
+    .shareGroupDescribe: "groups[errorCode=30 groupID=q]",
+    .describeShareGroupOffsets: "groups[groupID=q errorCode=30]",
 
     // Without permission for the transactional ID: 53, TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
     .addOffsetsToTxn: "errorCode=53", .endTxn: "errorCode=53",
@@ -63,6 +67,11 @@ let deniedAnswers: [APIKey: String?] = [
     .balance: "errorCode=31", .reportLoad: "errorCode=31",
 
     // Between nodes.
+    .initializeShareGroupState: "results[partitions[errorCode=31]]",
+    .readShareGroupState: "results[partitions[errorCode=31]]",
+    .writeShareGroupState: "results[partitions[errorCode=31]]",
+    .deleteShareGroupState: "results[partitions[errorCode=31]]",
+    .readShareGroupStateSummary: "results[partitions[errorCode=31]]",
     .alterPartition: "errorCode=31", .assignReplicasToDirs: "errorCode=31", .updateRaftVoter: "errorCode=31",
     .vote: "errorCode=31", .beginQuorumEpoch: "errorCode=31", .endQuorumEpoch: "errorCode=31",
     .fetchSnapshot: "errorCode=31", .brokerRegistration: "errorCode=31",

@@ -20,6 +20,7 @@ struct SampleRequests {
         try topics(visitor)
         try node(visitor)
         try groups(visitor)
+        try queues(visitor)
         try transactions(visitor)
         try controller(visitor)
         try members(visitor)

@@ -132,6 +132,7 @@ import Testing
                     kinds.append("group \(id) \(value?.generation ?? -1) \(value?.members.count ?? -1)")
                 case .pendingOffset, .endOfTransaction: kinds.append("transaction")
                 case .consumer(let record): kinds.append("consumer \(record.group)")
+                case .share(let group, _): kinds.append("share \(group)")
                 }
             }
             position += header.byteCount

@@ -21,7 +21,7 @@ struct ControllerTests {
         let fixture = ControllerFixture()
         let process = try fixture.start()
         let image = process.controller.image
-        #expect(image.features == InitialFeatures.kafka40.levels)
+        #expect(image.features == InitialFeatures.kafka42.levels)
         let broker = try #require(image.brokers[1])
         #expect(!broker.isFenced)
         #expect(broker.endpoints == [NodeEndpoint(name: "PLAINTEXT", host: "localhost", port: 9092)])

@@ -79,6 +79,7 @@ struct KafkaReleaseTests {
     func standard(_ release: KafkaRelease) throws {
         let fixture = ControllerFixture()
         if release.name == "3.9" { fixture.configuration.initialFeatures = .kafka39 }
+        if release.name == "4.0" { fixture.configuration.initialFeatures = .kafka40 }
         let process = try fixture.start()
         _ = try process.run(
             CreateTopics(topics: [.init(name: "a", partitionCount: 3), .init(name: "b", partitionCount: 1)]))

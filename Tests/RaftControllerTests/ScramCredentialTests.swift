@@ -61,6 +61,6 @@ struct ScramCredentialTests {
         try BootstrapCheckpoint.write([Self.credential("node")], in: "/data", fileSystem, now: Timestamp(1))
         let process = try fixture.start()
         #expect(process.controller.image.credentials.userNames == ["node"])
-        #expect(process.controller.image.features == InitialFeatures.kafka40.levels)
+        #expect(process.controller.image.features == InitialFeatures.kafka42.levels)
     }
 }

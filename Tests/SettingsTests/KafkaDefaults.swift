@@ -8,6 +8,7 @@ let kafkaTopicDefaults = kafkaDefaults(
     compression.type producer
     compression.zstd.level 3
     delete.retention.ms 86400000
+    errors.deadletterqueue.group.enable false
     file.delete.delay.ms 60000
     flush.messages 9223372036854775807
     flush.ms 9223372036854775807
@@ -73,6 +74,31 @@ let kafkaBrokerDefaults = kafkaDefaults(
     fetch.max.bytes 57671680
     follower.replication.throttled.rate 9223372036854775807
     group.consumer.assignors uniform,range
+    errors.deadletterqueue.auto.create.topics.enable false
+    errors.deadletterqueue.topic.name.prefix dlq.
+    group.share.delivery.count.limit 5
+    group.share.heartbeat.interval.ms 5000
+    group.share.max.delivery.count.limit 10
+    group.share.max.heartbeat.interval.ms 15000
+    group.share.max.partition.max.record.locks 4000
+    group.share.max.record.lock.duration.ms 60000
+    group.share.max.session.timeout.ms 60000
+    group.share.max.share.sessions 2000
+    group.share.max.size 200
+    group.share.min.delivery.count.limit 2
+    group.share.min.heartbeat.interval.ms 5000
+    group.share.min.partition.max.record.locks 100
+    group.share.min.record.lock.duration.ms 15000
+    group.share.min.session.timeout.ms 45000
+    group.share.partition.max.record.locks 2000
+    group.share.record.lock.duration.ms 30000
+    group.share.session.timeout.ms 45000
+    share.coordinator.snapshot.update.records.per.snapshot 500
+    share.coordinator.state.topic.min.isr 2
+    share.coordinator.state.topic.num.partitions 50
+    share.coordinator.state.topic.replication.factor 3
+    share.coordinator.state.topic.segment.bytes 104857600
+    share.coordinator.write.timeout.ms 5000
     group.consumer.heartbeat.interval.ms 5000
     group.consumer.max.heartbeat.interval.ms 15000
     group.consumer.max.session.timeout.ms 60000

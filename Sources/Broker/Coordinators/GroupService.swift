@@ -79,6 +79,9 @@ extension SettingValues {
         result.consumerSession = Int64(self[BrokerSettings.consumerGroupSessionMilliseconds])
         result.consumerHeartbeat = Int64(self[BrokerSettings.consumerGroupHeartbeatMilliseconds])
         result.consumerMaximumSize = self[BrokerSettings.consumerGroupMaximumSize]
+        result.shareSession = Int64(self[BrokerSettings.shareSessionMilliseconds])
+        result.shareHeartbeat = Int64(self[BrokerSettings.shareHeartbeatMilliseconds])
+        result.shareMaximumSize = self[BrokerSettings.shareGroupMaximumSize]
         let assignors = self[BrokerSettings.consumerGroupAssignors].compactMap(ConsumerAssignor.init)
         if !assignors.isEmpty { result.consumerAssignors = assignors }
         let migration = self[BrokerSettings.consumerGroupMigration]

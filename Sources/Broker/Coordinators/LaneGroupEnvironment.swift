@@ -28,8 +28,11 @@ final class LaneGroupEnvironment: GroupEnvironment {
     func ownSettings(of group: String) -> OwnGroupSettings {
         let own = core.metadata.configurations[ConfigurationResource(.group, group)]
         if own.isEmpty { return OwnGroupSettings() }
-        return OwnGroupSettings(
+        var settings = OwnGroupSettings(
             session: GroupSetting.session.value(in: own, core.settings),
             heartbeat: GroupSetting.heartbeat.value(in: own, core.settings))
+        settings.shareSession = GroupSetting.shareSession.value(in: own, core.settings)
+        settings.shareHeartbeat = GroupSetting.shareHeartbeat.value(in: own, core.settings)
+        return settings
     }
 }

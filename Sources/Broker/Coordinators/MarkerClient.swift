@@ -43,7 +43,8 @@ struct MarkerClient {
         reply: @escaping (ErrorCode) -> Void
     ) {
         switch partition.topic {
-        case InternalTopic.transactionState.name: return reply(.invalidTopicException)
+        case InternalTopic.transactionState.name, InternalTopic.shareGroupState.name:
+            return reply(.invalidTopicException)
         case InternalTopic.consumerOffsets.name:
             // The group coordinator writes it, as the marker makes pending offsets valid.
             let groups = owner.service(GroupService.self)

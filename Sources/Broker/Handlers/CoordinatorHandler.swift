@@ -17,12 +17,12 @@ enum CoordinatorHandler {
     private enum KeyType: Int8 {
         case group = 0, transaction, share
 
-        /// The topic of the coordinators; nil if the type is not supported.
-        var topic: String? {
+        /// The topic of the coordinators.
+        var topic: String {
             switch self {
             case .group: InternalTopic.consumerOffsets.name
             case .transaction: InternalTopic.transactionState.name
-            case .share: nil
+            case .share: InternalTopic.shareGroupState.name
             }
         }
 
@@ -35,10 +35,15 @@ enum CoordinatorHandler {
 
     private static func handle(_ request: FindCoordinatorRequest, _ context: RequestContext) {
         let keys = context.version < 4 ? [request.key] : request.coordinatorKeys
-        guard let type = KeyType(rawValue: request.keyType), let topic = type.topic else {
+        guard let type = KeyType(rawValue: request.keyType), type != .share || context.version >= 6 else {
             return respond(keys.map { refusal($0, .invalidRequest) }, context)
         }
-        let allowed = context.allowed(.describe, type.resourceType, keys)
+        // Only brokers talk to share coordinators.
+        if type == .share && !context.allowsOnCluster(.clusterAction) {
+            return respond(keys.map { refusal($0, .clusterAuthorizationFailed) }, context)
+        }
+        let topic = type.topic
+        let allowed = type == .share ? .all : context.allowed(.describe, type.resourceType, keys)
         guard keys.contains(where: allowed.contains) || keys.isEmpty else {
             return respond(keys.map { refusal($0, type.denial) }, context)
         }

@@ -168,8 +168,16 @@ enum GroupHandlers {
     }
 
     private static func delete(_ request: DeleteGroupsRequest, _ context: RequestContext) {
-        let questions = request.groupsNames.map { (group: $0, request: GroupRequest.delete(group: $0)) }
-        context.askGroups(.delete, questions) { answers in
+        gatherAnswers(to: request.groupsNames) { (group, done: @escaping (GroupResponse) -> Void) in
+            let question = GroupRequest.delete(group: group)
+            guard context.allows(.delete, .group, group) else {
+                return done(question.refusal(.groupAuthorizationFailed))
+            }
+            ShareOffsetHandlers.deleteAllState(of: group, context) { code in
+                guard code == .none else { return done(question.refusal(code)) }
+                context.groups.ask(group, question, done: done)
+            }
+        } done: { answers in
             var results = answers.compactMap {
                 if case .delete(let result) = $0 { result } else { nil }
             }
@@ -199,11 +207,7 @@ extension RequestContext {
         _ operation: AccessOperation, _ questions: [(group: String, request: GroupRequest)],
         done: @escaping ([GroupResponse]) -> Void
     ) {
-        let gathering = GatheredAnswers(count: questions.count, done)
-        for (number, question) in questions.enumerated() {
-            askGroup(question.group, operation, question.request) { gathering.recordAnswer($0, number) }
-        }
-        if questions.isEmpty { gathering.finishIfEmpty() }
+        gatherAnswers(to: questions, { askGroup($0.group, operation, $0.request, done: $1) }, done: done)
     }
 
     /// The caller, as groups store it.

@@ -33,6 +33,7 @@ extension BrokerLane {
 
     private func mayMove(_ partition: TopicPartition) -> Bool {
         guard hasBegun, !handover.isActive, let log = core.logs[partition] else { return false }
+        if services.contains(where: { $0.pins(partition) }) { return false }
         return log.directory.failure == nil && core.logs.announcedTarget(of: partition) == nil
     }
 

@@ -221,6 +221,7 @@ final class BrokerLane: @unchecked Sendable {
         // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
         for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
             core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
+            core.peers.abandon(id, [.shareState, .queueFigures], "it does not answer")
         }
         if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions { applyLed() }
     }

@@ -65,6 +65,17 @@ private final class ReturnedAnswer<Answer>: @unchecked Sendable {
     init(_ done: @escaping (Answer) -> Void) { self.done = done }
 }
 
+/// Asks all questions at once.
+/// - Parameter done: called once, with the answers in the order of the questions.
+func gatherAnswers<Question, Answer>(
+    to questions: [Question], _ ask: (Question, @escaping (Answer) -> Void) -> Void,
+    done: @escaping ([Answer]) -> Void
+) {
+    let gathering = GatheredAnswers(count: questions.count, done)
+    for (number, question) in questions.enumerated() { ask(question) { gathering.recordAnswer($0, number) } }
+    if questions.isEmpty { gathering.finishIfEmpty() }
+}
+
 /// Collects the answers to several questions. On the lane that asked.
 final class GatheredAnswers<Answer> {
     private var answers: [Answer?]

@@ -12,6 +12,7 @@ public struct NodeMetrics: Sendable {
     let status: NodeStatus
     let replication: ReplicationStatus
     let lags: ConsumerLags
+    let queues: QueueMetrics
     let lanes: [LaneSample]
     /// By `TopicNumbers`.
     let topics: [String?]
@@ -49,6 +50,7 @@ public struct NodeMetrics: Sendable {
         self.status = status
         self.replication = replication
         self.lags = lags
+        queues = QueueMetrics.read(of: node)
         self.lanes = lanes
         topics = node.topicNumbers.names
         exports = node.first.serviceIfRunning(TelemetryService.self)?.node.exporter.counts ?? []
@@ -66,6 +68,7 @@ public struct NodeMetrics: Sendable {
         writeLogs(&writer)
         writeReplication(&writer)
         writeGroups(&writer)
+        queues.write(to: &writer)
         writeController(&writer)
         writeBalancer(&writer)
         writeCertificates(&writer)

@@ -28,6 +28,8 @@ final class NodeAssembly: @unchecked Sendable {
         [
             GroupService.self,
             TransactionService.self,
+            ShareCoordinatorService.self,
+            QueueService.self,
             LeaseService.self,
             NodeTLSWatch.self,
             LoadSampler.self,

@@ -33,6 +33,8 @@ final class PeerLinks {
         case forwardedRecords
         /// Records that this broker writes itself, see `TopicWriter`.
         case ownRecords
+        /// Requests to share coordinators, and questions to leaders that may have to ask one first.
+        case shareState, queueFigures
         /// Questions whether a node is there.
         case probes
         /// The probes of `ContactSurvey`.
@@ -51,7 +53,7 @@ final class PeerLinks {
             switch self {
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
-                .pings, .brokerContact, .waiting:
+                .pings, .brokerContact, .shareState, .queueFigures, .waiting:
                 false
             }
         }

@@ -120,6 +120,14 @@ final class LaneQuotas {
         return nanoseconds.millisecondsRoundedUp
     }
 
+    /// The same for records of a share group. They are locked already, so they are sent before the pause.
+    func pause(_ caller: Caller, lockedByteCount: Int, now: UInt64) -> Int64 {
+        let client = quotas(of: caller, now: now)
+        client.fetch?.meter.record(UInt64(lockedByteCount), now: now)
+        let excess = client.fetch.map { $0.meter.excess(over: $0.perSecond, now: now) } ?? 0
+        return max(excess, requestExcess(client, now: now)).millisecondsRoundedUp
+    }
+
     /// The most bytes that one fetch may return without a pause; nil without a quota.
     func fetchAllowance(_ caller: Caller, now: UInt64) -> Int? {
         guard let fetch = quotas(of: caller, now: now).fetch else { return nil }

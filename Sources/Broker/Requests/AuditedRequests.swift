@@ -26,6 +26,12 @@ extension RequestContext {
         if let details = groupDetails(code) { noteChange(.delete, .group, id, details) }
     }
 
+    /// The offsets of a share group are set or deleted.
+    func noteOffsets(of group: String, in topics: [String], _ operation: AccessOperation, _ code: ErrorCode) {
+        guard let details = groupDetails(code) else { return }
+        noteChange(operation, .group, group, [LogField("offsetsOf", topics.joined(separator: ","))] + details)
+    }
+
     /// Tools reset offsets with a commit from outside the group. Consumers that assign partitions themselves
     /// send the same request every few seconds, so repetitions are counted as those of denials are.
     func noteCommit(_ request: OffsetCommitRequest, _ response: OffsetCommitResponse) {

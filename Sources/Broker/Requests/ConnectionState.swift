@@ -9,6 +9,8 @@ final class ConnectionState {
     var isWatched: Bool
     /// The broker whose heartbeats arrive on this connection.
     var heartbeatBrokerID: Int32?
+    /// Identifies the connection in the share sessions that end with it.
+    var shareNumber: Int?
     /// The client has sent a Metadata request on this connection.
     var hasAskedForMetadata = false
     /// Since when its responses lack leaders because this broker has stepped down, on the lane's clock.

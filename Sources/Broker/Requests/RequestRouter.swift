@@ -73,6 +73,9 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
 
     /// A killed broker's connections are closed at once: the controller then asks whether it still exists.
     func connectionClosed(_ connection: Connection, _ reason: CloseReason) {
+        if let number = (connection.context as? ConnectionState)?.shareNumber {
+            broker.service(QueueService.self).connectionClosed(number)
+        }
         guard let brokerID = (connection.context as? ConnectionState)?.heartbeatBrokerID else { return }
         broker.controller.perform { $0?.fencing.probe(brokerID) }
     }

@@ -7,7 +7,7 @@ internal import Settings
 /// The internal topics that a broker creates for its services. Metadata responses mark them as internal, and
 /// clients can neither write to them nor delete their records.
 enum InternalTopics {
-    /// The settings that an internal topic is created with. All of these topics are compacted.
+    /// The settings that an internal topic is created with.
     private struct Definition: Sendable {
         let topic: InternalTopic
         let partitionCount: BrokerSetting<Int>
@@ -16,6 +16,8 @@ enum InternalTopics {
         let compression: String
         /// Nil, or a value of 0: as for other topics.
         var minimumInSyncReplicas: BrokerSetting<Int>?
+        /// False if its coordinators delete old records themselves.
+        var isCompacted = true
     }
 
     private static let definitions = [
@@ -28,6 +30,11 @@ enum InternalTopics {
             replicationFactor: BrokerSettings.transactionReplicationFactor,
             segmentBytes: BrokerSettings.transactionSegmentBytes, compression: "uncompressed",
             minimumInSyncReplicas: BrokerSettings.transactionMinimumInSync),
+        Definition(
+            topic: .shareGroupState, partitionCount: BrokerSettings.shareStatePartitions,
+            replicationFactor: BrokerSettings.shareStateReplicationFactor,
+            segmentBytes: BrokerSettings.shareStateSegmentBytes, compression: "producer",
+            minimumInSyncReplicas: BrokerSettings.shareStateMinimumInSync, isCompacted: false),
     ]
 
     static func contains(_ name: String) -> Bool {
@@ -46,6 +53,11 @@ enum InternalTopics {
             "cleanup.policy": "compact", "compression.type": definition.compression,
             "segment.bytes": "\(settings[definition.segmentBytes])",
         ]
+        if !definition.isCompacted {
+            configuration.merge(["cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"]) {
+                $1
+            }
+        }
         if let minimum = definition.minimumInSyncReplicas, settings[minimum] > 0 {
             configuration["min.insync.replicas"] = "\(settings[minimum])"
         }

@@ -40,6 +40,9 @@ protocol LaneService: AnyObject {
     /// not move to another lane meanwhile.
     func holdsRecords(of partition: TopicPartition) -> Bool
 
+    /// Whether the service has lasting state for a partition of this lane, so that no move to another begins.
+    func pins(_ partition: TopicPartition) -> Bool
+
     /// The node stops: answers the requests that wait, so that their connections can close.
     ///
     /// Called again when the lane ends, for requests that have arrived since. A node that stops early calls
@@ -57,6 +60,7 @@ extension LaneService {
     func metadataChanged(_ delta: MetadataDelta) {}
     func roleChanged(_ change: RoleChange) {}
     func holdsRecords(of partition: TopicPartition) -> Bool { false }
+    func pins(_ partition: TopicPartition) -> Bool { false }
     func end() {}
     var threads: (any ServiceThreads)? { nil }
 }

@@ -47,8 +47,7 @@ final class TopicWriter {
         done: @escaping (Outcome) -> Void
     ) {
         // A foreign record in one of these would keep its coordinator from loading.
-        if [InternalTopic.consumerOffsets.name, InternalTopic.transactionState.name].contains(partition.topic)
-        {
+        if InternalTopic(name: partition.topic) != nil {
             return done(.failure(.refused(.invalidTopicException)))
         }
         let lane = broker.core.lane

@@ -168,7 +168,8 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
             }
             self = .classicGroup(decoded.group, metadata)
         case 10...15:
-            // The previews in Kafka 3.9 and 4.0 wrote other layouts, which must not keep offsets from loading.
+            // The previews in Kafka 3.9 and 4.0 wrote other layouts, which must not keep offsets from
+            // loading.
             guard let record = try? ShareGroupRecord.decode(version: version, key: key, value: value) else {
                 return nil
             }

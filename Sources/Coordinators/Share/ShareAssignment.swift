@@ -1,3 +1,4 @@
+internal import Base
 internal import RecordFormat
 
 /// The assignor of share groups. In each topic, all partitions get the same number of members, and each

@@ -2,8 +2,8 @@ internal import Base
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// A share group (KIP-932). Its members share partitions, so an assignment takes effect at once: no member has
-/// to give up a partition first.
+/// A share group (KIP-932). Its members share partitions, so an assignment takes effect at once: no member
+/// has to give up a partition first.
 final class ShareGroup {
     struct Member {
         var metadata = ShareGroupMemberMetadataValue()

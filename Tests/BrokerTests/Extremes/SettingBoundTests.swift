@@ -85,7 +85,7 @@ struct SettingBoundTests {
         for setting in ClientMetricsSettings.all {
             changes.append((16, "all", setting.name, bounds(of: setting)))
         }
-        for setting in GroupSetting.all {
+        for setting in GroupSetting.all where setting.type == .int {
             let values = [Int64.min, .max].compactMap { setting.value(in: [setting.name: "\($0)"], defaults) }
             changes.append((32, "consumers", setting.name, values.map { "\($0)" }))
         }

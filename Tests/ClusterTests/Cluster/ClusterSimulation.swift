@@ -28,6 +28,8 @@ final class ClusterSimulation {
     var settingChanges: [String: String?] = [:]
     /// Leaves out transactions and the clients of offsets, which makes long runs cheaper.
     var hasFewClients = false
+    /// Creates the clients that a test adds to the usual ones.
+    var makeMoreClients: () throws -> [SimulatedClient] = { [] }
     /// Whether the run goes on until no broker is demoted any longer.
     var awaitsEndOfDemotions = false
     /// Called with the number of a partition when a write to it was acknowledged.
@@ -187,7 +189,7 @@ final class ClusterSimulation {
                 try OffsetCommitter(111, self), try StableOffsetReader(112, self),
             ]
         }
-        clients += try planner.makeKeyWriters()
+        clients += try planner.makeKeyWriters() + makeMoreClients()
         if planner.faults == [.moveLane] { clients.append(try PipelinedProducer(122, self)) }
         for client in clients { client.process.run { client.start() } }
         schedule(after: 1000 * Self.millisecond) { [self] in planner.begin() }

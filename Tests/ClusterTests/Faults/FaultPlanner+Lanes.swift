@@ -18,7 +18,9 @@ extension FaultPlanner {
     private func moveLanes(of server: SimulatedServer) {
         guard let node = server.node, node.isServing else { return }
         let partitions = simulation.checkedPartitions + [KeyWriter.Topic.scratch.partition]
-        for partition in partitions where simulation.random.chance(1, in: 2) {
+        let queue = TopicPartition(topic: QueueHistory.topic, partition: 0)
+        let queues = simulation.metadata.topics[queue.topic] == nil ? [] : [queue]
+        for partition in partitions + queues where simulation.random.chance(1, in: 2) {
             let target = Int(simulation.random.next() % UInt64(server.laneCount))
             let caller = node.lanes.all[Int(simulation.random.next() % UInt64(server.laneCount))]
             node.process.run { [simulation] in

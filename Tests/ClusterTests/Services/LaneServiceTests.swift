@@ -12,9 +12,9 @@ import Transport
 /// that nodes do not serve.
 private final class SecondCounter: LaneService {
     static let apis = [
-        ServedAPI(0...0, .everyone) { (_: DeleteShareGroupOffsetsRequest, context) in
+        ServedAPI(0...0, .everyone) { (_: StreamsGroupDescribeRequest, context) in
             let seconds = context.broker.service(SecondCounter.self).seconds
-            context.respond(DeleteShareGroupOffsetsResponse(errorMessage: "\(seconds)"))
+            context.respond(StreamsGroupDescribeResponse(groups: [.init(errorMessage: "\(seconds)")]))
         }
     ]
 
@@ -61,7 +61,7 @@ struct LaneServiceTests {
         let socket = try Socket.connect(port: node.listeners[0].address.port)
         var writer = MessageWriter()
         try writer.writeRequest(
-            DeleteShareGroupOffsetsRequest(), version: 0, correlationID: 1, clientID: "test")
+            StreamsGroupDescribeRequest(), version: 0, correlationID: 1, clientID: "test")
         try socket.send(BufferSlice(IOBuffer(copying: writer.bytes)))
         let buffer = IOBuffer(byteCount: 256)
         var count = 0
@@ -71,9 +71,9 @@ struct LaneServiceTests {
             count += more
         }
         let frame = buffer.bytes.extracting(4..<count)
-        let header = try ResponseHeader(parsing: frame, apiKey: .deleteShareGroupOffsets, version: 0)
-        return try DeleteShareGroupOffsetsResponse(decoding: frame, version: 0, from: header.bodyPosition)
-            .errorMessage
+        let header = try ResponseHeader(parsing: frame, apiKey: .streamsGroupDescribe, version: 0)
+        return try StreamsGroupDescribeResponse(decoding: frame, version: 0, from: header.bodyPosition)
+            .groups.first?.errorMessage
     }
 
     @Test("it does the same in the simulation, where ApiVersions names its API")
@@ -85,8 +85,8 @@ struct LaneServiceTests {
             simulation.schedule(after: milliseconds * 1_000_000) {
                 let client = simulation.clients[0]
                 client.process.run {
-                    client.ask(DeleteShareGroupOffsetsRequest(), 0...0, of: 1) { answer in
-                        answers.append(answer?.body.errorMessage.flatMap { Int($0) } ?? -1)
+                    client.ask(StreamsGroupDescribeRequest(), 0...0, of: 1) { answer in
+                        answers.append(answer?.body.groups.first?.errorMessage.flatMap { Int($0) } ?? -1)
                     }
                 }
             }

@@ -1,0 +1,285 @@
+internal import Base
+internal import Coordinators
+internal import KafkaProtocol
+internal import LogStorage
+internal import Queues
+internal import RecordFormat
+internal import Replication
+internal import SystemIO
+internal import Transport
+
+/// Runs a `SharePartition` on the lane that leads its partition: loads it, stores its changes, and keeps its
+/// timer. LedQueue+Members.swift serves the requests of members.
+///
+/// One write to the share coordinator is under way at a time, and all requests that arrive meanwhile share
+/// the next. Deliveries wait for a write too, even an empty one: it proves that no other broker has taken
+/// over and had these records accepted.
+final class LedQueue: FetchWaiter {
+    typealias Completion = (QueueRefusal?) -> Void
+
+    /// A queue without requests for this long is dropped from memory.
+    private static let idleMilliseconds: Int64 = 300_000
+    /// While records wait for the wall clock, it is read at least this often, because it may jump.
+    private static let tickMilliseconds: Int64 = 1000
+
+    let key: SharePartitionKey
+    let partition: TopicPartition
+    let core: LaneCore
+    unowned let service: QueueService
+    private(set) var settings: QueueSettings
+    /// Nil until it is loaded, and after the end.
+    private(set) var state: SharePartition?
+
+    /// The members that fetch here. One that gets records goes to the end.
+    var line: [Seat] = []
+    var isDelivering = false
+    var recordByteCount = 1
+    lazy var deadLetters = DeadLetterWriter()
+
+    /// Stays valid when the partition's epoch grows under the same leader.
+    private let leaderEpoch: LeaderEpoch
+    private var stateEpoch: Int32 = 0
+    /// Non-nil while the state is read.
+    private var loadWaiters: [() -> Void]?
+    /// Those for the next write, and for the one under way (nil without one).
+    private var writeWaiters: (next: [Completion], current: [Completion]?) = ([], nil)
+    private var timer: (deadline: Int64, id: TimerID)?
+    private var lastUse: Int64 = 0
+    private var reportedPostponedCount = 0
+    private var isAdvanceDue = false
+    private var isWatchingLog = false
+    private var hasEnded = false
+
+    init(_ key: SharePartitionKey, _ leader: LeaderReplica, _ service: QueueService) {
+        self.key = key
+        self.service = service
+        partition = leader.partition
+        leaderEpoch = leader.leaderEpoch
+        core = service.broker.core
+        settings = QueueSettings(group: key.group, core)
+        noteUse()
+        armTimer()
+    }
+
+    var now: QueueMoment {
+        QueueMoment(
+            monotonic: Int64(core.lane.now / 1_000_000),
+            wallClock: core.lane.timeSource.wallClockMilliseconds())
+    }
+
+    private var coordinator: ShareStateClient { ShareStateClient(broker: service.broker, key: key) }
+
+    func noteUse() { lastUse = now.monotonic }
+
+    func updateSettings() {
+        settings = QueueSettings(group: key.group, core)
+        state?.rules = settings.rules
+        advanceSoon()
+    }
+
+    func warn(_ event: StaticString, _ reason: String) {
+        service.broker.refusals.write(
+            .warn, event, now: core.lane.now,
+            [LogField("group", key.group), LogField("partition", partition), LogField("reason", reason)])
+    }
+
+    /// Runs `work` until the parts of the log that it needs are in memory. Usually `then` is called at once.
+    func withLog<Value>(
+        _ work: @escaping (QueueLog) throws(LogError) -> Value,
+        then: @escaping (Result<Value, ReplicaError>) -> Void
+    ) {
+        let attempt = { [self] (access: DiskAccess) throws(ReplicaError) -> Value in
+            if hasEnded { throw .notLeader(partition) }
+            let log = QueueLog(
+                leader: try core.leader(of: partition), readsCommitted: settings.readsCommitted,
+                access: access,
+                coldReads: core.coldReads, buffers: service.buffers)
+            do throws(LogError) { return try work(log) } catch { throw .log(partition, error) }
+        }
+        core.coldReads.complete(attempt, then: then)
+    }
+
+    // MARK: Loading
+
+    /// - Parameter done: called when the attempt is over. After a failure, the next request tries again.
+    func load(_ done: @escaping () -> Void) {
+        if state != nil || hasEnded { return done() }
+        let isFirst = loadWaiters == nil
+        loadWaiters = (loadWaiters ?? []) + [done]
+        guard isFirst else { return }
+        coordinator.read(leaderEpoch) { [self] response in
+            if hasEnded { return }
+            guard response.code == .none else {
+                handleFailure(response.code)
+                return endLoad()
+            }
+            let find = { [self] (log: QueueLog) throws(LogError) -> Int64? in
+                if response.state.startOffset >= 0 { return response.state.startOffset }
+                // Only a member decides where a group begins, and only at a leader that knows the log's end.
+                guard !line.isEmpty, log.leader.knowsHighWatermark else { return nil }
+                return try log.initialOffset(settings.offsetReset, wallClock: now.wallClock)
+            }
+            withLog(find) { [self] result in
+                guard case .success(let offset?) = result else { return endLoad() }
+                stateEpoch = response.stateEpoch
+                let loaded = SharePartition(
+                    response.state, initialOffset: offset, rules: settings.rules, seed: SystemRandom.seed())
+                state = loaded
+                let isNew = loaded.hasChanges
+                if isNew { afterWrite { [self] _ in endLoad() } }
+                advance()
+                if !isNew { endLoad() }
+            }
+        }
+    }
+
+    private func endLoad() { for done in loadWaiters.take() ?? [] { done() } }
+
+    private func handleFailure(_ code: ErrorCode) {
+        switch code {
+        case .fencedLeaderEpoch: service.remove(self)
+        case .fencedStateEpoch: state = nil
+        case .policyViolation:
+            service.remove(
+                self,
+                QueueRefusal(.unknownServerError, "The share coordinator is full. Delete unused groups."))
+        default: warn("share coordinator not available", code.message)
+        }
+    }
+
+    // MARK: Storing
+
+    /// Calls `done` when all changes so far are stored, or have failed. `advance` must follow.
+    func afterWrite(_ done: @escaping Completion) { writeWaiters.next.append(done) }
+
+    private func write(_ state: SharePartition) {
+        guard writeWaiters.current == nil, state.hasChanges || !writeWaiters.next.isEmpty else { return }
+        writeWaiters = ([], writeWaiters.next)
+        let write = state.beginWrite()
+        coordinator.ask(.write(stateEpoch: stateEpoch, leaderEpoch, write.state)) { [self] response in
+            if hasEnded { return }
+            state.endWrite(write, isStored: response.code == .none, now)
+            guard response.code == .none else { return writeFailed(response.code) }
+            let waiters = writeWaiters.current.take() ?? []
+            // First, so that a fetch gets the records which its own acknowledgements have unblocked.
+            advance()
+            for done in waiters { done(nil) }
+            armTimer()
+        }
+    }
+
+    private func writeFailed(_ code: ErrorCode) {
+        handleFailure(code)
+        failWaiters(QueueRefusal(code == .fencedStateEpoch ? .invalidRecordState : .coordinatorNotAvailable))
+        armTimer()
+    }
+
+    private func failWaiters(_ refusal: QueueRefusal) {
+        let (next, current) = exchange(&writeWaiters, with: ([], nil))
+        for done in (current ?? []) + next { done(refusal) }
+    }
+
+    // MARK: Progress
+
+    /// Does all that is due.
+    func advance() {
+        if let state {
+            state.advanceTime(now)
+            deliver()
+            deadLetters.writeDue(of: self, state)
+            write(state)
+        }
+        reportUsage()
+        armTimer()
+    }
+
+    func advanceSoon() {
+        if isAdvanceDue { return }
+        isAdvanceDue = true
+        core.lane.soon { [self] in
+            isAdvanceDue = false
+            advance()
+        }
+    }
+
+    func watch(_ leader: LeaderReplica) {
+        if !isWatchingLog { leader.wait(self, part: 0) }
+        isWatchingLog = true
+    }
+
+    func isFinished(part: Int) -> Bool { hasEnded }
+
+    func partitionAdvanced(part: Int) {
+        isWatchingLog = false
+        advanceSoon()
+    }
+
+    private func reportUsage() {
+        let change = (state?.postponedCount ?? 0) - reportedPostponedCount
+        reportedPostponedCount += change
+        if change != 0 { service.usage.withLock { $0.postponedCount += change } }
+    }
+
+    private func armTimer() {
+        if hasEnded { return }
+        let now = now
+        var deadline = state?.nextDeadline(now) ?? .max
+        let isBusy = deadline < .max || state?.isAtRest == false
+        deadline = min(deadline, now.monotonic + (isBusy ? Self.tickMilliseconds : Self.idleMilliseconds))
+        if let timer {
+            if timer.deadline <= deadline { return }
+            core.lane.cancel(timer.id)
+        }
+        let delay = max(1, deadline.subtractingSaturated(now.monotonic))
+        timer = (deadline, core.lane.schedule(afterMilliseconds: delay) { [weak self] in self?.timerFired() })
+    }
+
+    private func timerFired() {
+        timer = nil
+        let isIdle = now.monotonic - lastUse >= Self.idleMilliseconds && writeWaiters.current == nil
+        if isIdle && state?.isAtRest != false { service.remove(self) } else { advance() }
+    }
+
+    /// Answers all requests that wait here.
+    func end(_ refusal: QueueRefusal) {
+        hasEnded = true
+        state = nil
+        reportUsage()
+        if let timer = timer.take() { core.lane.cancel(timer.id) }
+        refuseFetches(refusal)
+        failWaiters(refusal)
+        endLoad()
+    }
+
+    // MARK: Figures
+
+    /// Counts the records by state; nil if the group has not begun here, or its state cannot be read.
+    func inspect(_ done: @escaping (QueueFigures?) -> Void) {
+        noteUse()
+        let count = { [self] in
+            load { [self] in withLog(figures) { done(try? $0.get()) } }
+        }
+        if state == nil { return count() }
+        coordinator.ask(.summarize) { [self] stored in
+            guard stored.code == .none else { return done(nil) }
+            if state == nil || (stored.stateEpoch == stateEpoch && stored.leaderEpoch == leaderEpoch) {
+                return count()
+            }
+            // An administrator may have replaced the state. Only a write gets an answer that can be trusted.
+            afterWrite { _ in count() }
+            advance()
+        }
+    }
+
+    private func figures(_ log: QueueLog) throws(LogError) -> QueueFigures? {
+        guard let state else { return nil }
+        state.trim(to: log.startOffset)
+        if state.hasChanges { advanceSoon() }
+        var figures = state.figures(endOffset: log.endOffset)
+        let oldest = try log.batches(from: max(state.startOffset, log.startOffset), byteCount: 1).first
+        if let time = oldest?.header.maxTimestamp.rawValue, time >= 0 {
+            figures.oldestAgeMilliseconds = max(0, now.wallClock.subtractingSaturated(time))
+        }
+        return figures
+    }
+}

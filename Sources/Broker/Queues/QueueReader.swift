@@ -1,0 +1,123 @@
+internal import Base
+internal import KafkaProtocol
+internal import LogStorage
+internal import Queues
+internal import RecordFormat
+internal import SystemIO
+internal import Transport
+
+/// One pass of a queue over its log: admits new records, and finds the batches of the ready ones. Batches are
+/// opened only for their keys and delivery times, or to see what compaction has left of them.
+struct QueueReader {
+    let log: QueueLog
+    let state: SharePartition
+    let settings: QueueSettings
+    let now: QueueMoment
+    /// The size of a record in the batches read last, from which the sizes of reads are estimated.
+    var recordByteCount: Int
+    /// The work that this pass may still do before the lane serves other requests, in about microseconds.
+    var budget = 4000
+
+    private static let sliceByteCount = 256 << 10
+    /// The separate parts of files in one partition's response.
+    private static let regionLimit = 512
+    private static let deliverAt = Array(QueueHeader.deliverAt.utf8)
+
+    // MARK: New records
+
+    /// Reads on until `count` records are ready.
+    mutating func admit(untilReady count: Int) throws(LogError) {
+        while state.readyCount < count, budget > 0, state.mayRead {
+            let batches = try log.batches(
+                from: state.nextOffset, byteCount: Self.sliceByteCount, readsAhead: true)
+            guard let first = batches.first, let last = batches.last else { return }
+            let offsets = first.offsets.lowerBound..<last.offsets.upperBound
+            let aborted = Dictionary(grouping: try log.abortedTransactions(in: offsets), by: \.producerID)
+            recordByteCount = 1 + batches.reduce(0) { $0 + $1.header.byteCount } / offsets.count
+            budget -= 100 + batches.count
+            for batch in batches where batch.offsets.upperBound > state.nextOffset {
+                try admit(batch, aborted[batch.header.producerID] ?? [])
+            }
+        }
+    }
+
+    private mutating func admit(_ batch: QueueLog.Batch, _ aborted: [AbortedTransaction]) throws(LogError) {
+        let header = batch.header
+        let isAborted =
+            header.attributes.isTransactional
+            && aborted.contains { $0.firstOffset <= header.lastOffset && header.baseOffset <= $0.lastOffset }
+        let delay = settings.delayMilliseconds
+        let time = delay > 0 ? header.maxTimestamp.rawValue.addingSaturated(delay) : 0
+        if header.attributes.isControl || isAborted {
+            // Skipping is final, so it relies on no header whose CRC is unchecked.
+            try log.forEachRecord(of: batch) { _ in }
+        } else if settings.ordersKeys || settings.readsDeliveryTimes
+            || Int(header.recordCount) != batch.offsets.count
+        {
+            budget -= Int(header.recordCount)
+            try log.forEachRecord(of: batch) { record in admit(record, notBefore: time) }
+        } else {
+            state.admit(batch.offsets, time: time, now)
+        }
+        state.skip(to: batch.offsets.upperBound)
+    }
+
+    private func admit(_ record: borrowing RecordView, notBefore time: Int64) {
+        var key: [UInt8]?
+        if settings.ordersKeys, let bytes = record.key { key = Array(copying: bytes) }
+        var own: Int64?
+        var headers = record.headers
+        while settings.readsDeliveryTimes, let header = headers.next() {
+            if header.key.byteCount != Self.deliverAt.count { continue }
+            guard Array(copying: header.key) == Self.deliverAt, let value = header.value else { continue }
+            own = Int64(String(decoding: [UInt8](copying: value), as: UTF8.self))
+        }
+        let offset = record.offset.rawValue
+        state.admit(offset..<offset + 1, time: max(time, own ?? 0), key: key, now)
+    }
+
+    // MARK: Deliveries
+
+    /// About the size of the records that a fetch could get.
+    var availableByteCount: Int {
+        let unread = Int(max(0, log.endOffset - state.nextOffset))
+        return (state.readyCount + unread).multipliedSaturated(by: recordByteCount)
+    }
+
+    /// Locks ready records for a fetch, oldest first, and adds their batches to `regions`. After an error,
+    /// both are consistent and have the records found until then.
+    func fill(_ delivery: inout Delivery, _ regions: inout [FileRegion], for fetch: ShareExchange)
+        throws(LogError)
+    {
+        var offset: Int64 = 0
+        while delivery.room > 0, regions.count < Self.regionLimit, let run = state.firstReady(from: offset) {
+            let count = min(run.count, delivery.room, fetch.demand.recordCount)
+            if count == 0 { return }
+            let byteCount = min(count * recordByteCount, Self.sliceByteCount)
+            let batches = try log.batches(from: run.lowerBound, byteCount: byteCount)
+            guard let last = batches.last, last.offsets.upperBound > run.lowerBound else { return }
+            offset = run.lowerBound
+            for batch in batches where delivery.room > 0 {
+                let firstPresent =
+                    batch.header.recordCount == 0 ? batch.offsets.upperBound : batch.offsets.lowerBound
+                if offset < firstPresent { state.discard(offset..<firstPresent) }
+                offset = batch.offsets.upperBound
+                let isTaken = state.acquire(batch.offsets, for: &delivery) {
+                    fetch.grant($0, byteCount: batch.header.byteCount)
+                }
+                if isTaken { append(batch, to: &regions) }
+            }
+        }
+    }
+
+    private func append(_ batch: QueueLog.Batch, to regions: inout [FileRegion]) {
+        var (position, byteCount) = (batch.position, batch.header.byteCount)
+        if let last = regions.last, last.file === batch.file,
+            last.position + Int64(last.byteCount) == position
+        {
+            (position, byteCount) = (last.position, last.byteCount + byteCount)
+            regions.removeLast()
+        }
+        regions.append(FileRegion(batch.file, position: position, byteCount: byteCount))
+    }
+}

@@ -1,0 +1,143 @@
+internal import Base
+internal import ClusterMetadata
+internal import Coordinators
+internal import KafkaProtocol
+internal import Queues
+internal import RaftController
+internal import RecordFormat
+internal import Replication
+internal import Security
+internal import Settings
+internal import Transport
+
+/// The queues of one lane: a `LedQueue` for each share group that uses a partition which the lane leads.
+final class QueueService: LaneService, @unchecked Sendable {
+    // @unchecked: touched on its lane only.
+    static let apis = ShareGroupHandlers.served + ShareFetchHandlers.served + ShareOffsetHandlers.served
+
+    /// What the limits of the whole broker apply to.
+    struct Usage {
+        var queueCount = 0
+        var postponedCount = 0
+    }
+
+    /// For dead letters that are not acknowledged yet.
+    private static let letterBufferByteCount = 128 << 20
+
+    unowned let broker: BrokerLane
+    /// Shared by all lanes, because a member may use several connections.
+    let sessions: Locked<ShareSessions>
+    let usage: Locked<Usage>
+    private(set) lazy var buffers = QueueLog.Buffers()
+    private(set) lazy var letterWriter = TopicWriter(broker, bufferByteCount: Self.letterBufferByteCount)
+    /// By partition and group.
+    private var queues: [TopicPartition: NameDictionary<LedQueue>] = [:]
+    private var topicsBeingCreated: NameSet = []
+    private var hasEnded = false
+
+    init(_ broker: BrokerLane) {
+        self.broker = broker
+        let first = broker.index == 0 ? nil : broker.siblings.first.service(QueueService.self)
+        let limit = broker.core.settings[BrokerSettings.shareMaximumSessions]
+        sessions = first?.sessions ?? Locked(ShareSessions(sessionLimit: limit))
+        usage = first?.usage ?? Locked(Usage())
+    }
+
+    /// Checks that the cluster has share groups, and that the caller may use this one.
+    static func refusal(_ operation: AccessOperation, group: String, _ context: RequestContext)
+        -> QueueRefusal?
+    {
+        guard context.allows(operation, .group, group) else { return QueueRefusal(.groupAuthorizationFailed) }
+        if context.core.metadata.level(of: .shareVersion) > 0 { return nil }
+        return QueueRefusal(
+            .unsupportedVersion, "Share groups are off. Run: dmq cluster features --set share.version=1")
+    }
+
+    // MARK: Queues
+
+    /// The queue of a group in a partition; nil while the partition moves between lanes.
+    func queue(_ key: SharePartitionKey, in partition: TopicPartition) throws(QueueRefusal) -> LedQueue? {
+        if hasEnded { throw QueueRefusal(.notLeaderOrFollower) }
+        guard broker.owns(partition), broker.outgoing[partition]?.isCommitted != true else { return nil }
+        let leader: LeaderReplica
+        do { leader = try broker.core.leader(of: partition) } catch {
+            throw QueueRefusal(ErrorMapping.code(error))
+        }
+        guard leader.topicID == key.partition.topic else { throw QueueRefusal(.unknownTopicID) }
+        if let known = queues[partition]?[key.group] { return known }
+
+        let limit = BrokerSettings.shareMaximumPartitions
+        guard usage.withLock({ $0.queueCount }) < broker.core.settings[limit] else {
+            // Clients treat most other codes as a fault of their own.
+            throw QueueRefusal(.unknownServerError, "The broker has reached \(limit.name).")
+        }
+        usage.withLock { $0.queueCount += 1 }
+        let queue = LedQueue(key, leader, self)
+        queues[partition, default: [:]][key.group] = queue
+        return queue
+    }
+
+    /// Ends a queue. Its state stays with the share coordinator.
+    func remove(_ queue: LedQueue, _ refusal: QueueRefusal = QueueRefusal(.notLeaderOrFollower)) {
+        guard queues[queue.partition]?[queue.key.group] === queue else { return }
+        queues[queue.partition]?[queue.key.group] = nil
+        if queues[queue.partition]?.isEmpty == true { queues[queue.partition] = nil }
+        usage.withLock { $0.queueCount -= 1 }
+        queue.end(refusal)
+    }
+
+    /// The queues of a group on this lane.
+    func queues(of group: String) -> [LedQueue] { queues.values.compactMap { $0[group] } }
+
+    private var allQueues: [LedQueue] { queues.values.flatMap(\.values) }
+
+    /// Closes the sessions that a connection has opened, and releases their records.
+    func connectionClosed(_ number: Int) {
+        let members = sessions.withLock { $0.close(connection: number) }
+        for lane in broker.siblings.all where !members.isEmpty {
+            lane.perform { lane in
+                for member in members {
+                    for queue in lane.service(QueueService.self).queues(of: member.group) {
+                        queue.release(member)
+                    }
+                }
+            }
+        }
+    }
+
+    /// Asks the controller for a topic, unless such a request is under way. Callers try again later.
+    func createTopic(_ topic: CreateTopics.NewTopic) {
+        guard topicsBeingCreated.insert(topic.name).inserted else { return }
+        broker.controller.send(CreateTopics(topics: [topic]), on: broker.core.lane) { [weak self] result in
+            guard let self else { return }
+            topicsBeingCreated.remove(topic.name)
+            guard let refusal = CreateTopics.refusal(in: result) else { return }
+            broker.refusals.write(
+                .warn, "topic for share groups not created", now: broker.core.lane.now,
+                [LogField("topic", topic.name), LogField("reason", refusal.message)])
+        }
+    }
+
+    // MARK: LaneService
+
+    func settingsChanged() { for queue in allQueues { queue.updateSettings() } }
+
+    func metadataChanged(_ delta: MetadataDelta) {
+        for resource in delta.configurations where resource.type == .group {
+            for queue in queues(of: resource.name) { queue.updateSettings() }
+        }
+    }
+
+    func roleChanged(_ change: RoleChange) {
+        guard change.coordinators != .confirm, let ended = queues[change.partition] else { return }
+        for queue in ended.values { remove(queue) }
+    }
+
+    /// Locks exist only in this lane's memory.
+    func pins(_ partition: TopicPartition) -> Bool { queues[partition] != nil }
+
+    func end() {
+        hasEnded = true
+        for queue in allQueues { remove(queue) }
+    }
+}
