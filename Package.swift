@@ -103,6 +103,7 @@ let package = Package(
         .systemLibrary(name: "COpenSSL", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
         .systemLibrary(name: "CCurl"),
+        .systemLibrary(name: "CExpat"),
         .systemLibrary(name: "CLinux"),
         .target(name: "CShims", cSettings: optimized),
         // The pages of the web console, which the compiler embeds.
@@ -157,6 +158,7 @@ let package = Package(
             [
                 "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
                 "WebClient", "COpenSSL",
+                "CExpat",
             ]),
 
         // Level 3: the balancer's planner, as a pure function.

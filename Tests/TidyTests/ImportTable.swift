@@ -32,6 +32,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("COpenSSL", level: 0, []),
     ModuleRule("CSQLite", level: 0, []),
     ModuleRule("CCurl", level: 0, []),
+    ModuleRule("CExpat", level: 0, []),
     ModuleRule("CLinux", level: 0, []),
     ModuleRule("CShims", level: 0, []),
     ModuleRule("CConsole", level: 0, []),
@@ -62,6 +63,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
             "WebClient", "COpenSSL",
+            "CExpat",
         ]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(

@@ -1,0 +1,102 @@
+internal import Base
+
+/// An access key.
+struct Credentials: Equatable, CustomStringConvertible {
+    let keyID: String
+    let secret: String
+    let sessionToken: String?
+    /// For messages, such as "the environment".
+    let origin: String
+    /// Milliseconds since the Unix epoch; nil if the source does not tell.
+    var expiry: Int64?
+
+    init(keyID: String?, secret: String?, sessionToken: String?, origin: String) throws(ObjectStoreError) {
+        guard let keyID, let secret, !keyID.isEmpty, !secret.isEmpty else {
+            throw ObjectStoreError(.refused, "the access key's ID or its secret is missing in \(origin)")
+        }
+        guard keyID.fitsHeader, sessionToken?.fitsHeader != false else {
+            throw ObjectStoreError(.refused, "the credentials from \(origin) have unprintable characters")
+        }
+        self.keyID = keyID
+        self.secret = secret
+        self.sessionToken = sessionToken?.isEmpty == true ? nil : sessionToken
+        self.origin = origin
+    }
+
+    /// Keeps the secrets out of every message.
+    var description: String { "credentials from \(origin)" }
+}
+
+/// Keeps credentials, and renews them within the request that finds them old. So it needs no timer.
+final class CredentialCache: Sendable {
+    private struct State {
+        var credentials: Credentials?
+        /// When to ask the source again.
+        var renewal = Int64.min
+        var loadCount = 0
+        /// Of the last load.
+        var failure: ObjectStoreError?
+    }
+
+    private let clock: any TimeSource
+    private let load: @Sendable () throws(ObjectStoreError) -> Credentials
+    private let state = Locked(State())
+    /// Held by the thread that asks the source.
+    private let loading = HandLock()
+
+    /// Credentials without an expiry are read again after this time, since their file may have changed.
+    private static let rereadMilliseconds: Int64 = 60_000
+    /// Between attempts to renew credentials that are still valid.
+    private static let retryMilliseconds: Int64 = 10_000
+
+    init(clock: any TimeSource, load: @escaping @Sendable () throws(ObjectStoreError) -> Credentials) {
+        self.clock = clock
+        self.load = load
+    }
+
+    /// While the source fails, credentials are used until they expire.
+    func current() throws(ObjectStoreError) -> Credentials {
+        let now = clock.wallClockMilliseconds()
+        let known = state.withLock { $0 }
+        let valid = known.credentials.flatMap { now < $0.expiry ?? .max ? $0 : nil }
+        if let valid {
+            if now < known.renewal || !loading.tryAcquire() { return valid }
+        } else {
+            loading.acquire()
+        }
+        defer { loading.release() }
+        // Threads that have waited share one result, or their time-outs would add up.
+        if state.withLock({ $0.loadCount }) == known.loadCount { renew(now: now) }
+        let result = state.withLock { $0 }
+        if let failure = result.failure, valid == nil { throw failure }
+        guard let credentials = result.credentials else { invariantFailed("a load without a result") }
+        return credentials
+    }
+
+    /// Asks the source again after the server has refused credentials.
+    /// - Returns: whether it has others.
+    func replace(_ refused: Credentials) -> Bool {
+        loading.acquire()
+        defer { loading.release() }
+        let now = clock.wallClockMilliseconds()
+        let known = state.withLock { $0 }
+        if known.credentials == refused, known.failure == nil || now >= known.renewal { renew(now: now) }
+        return state.withLock { $0.credentials } != refused
+    }
+
+    private func renew(now: Int64) {
+        var next = state.withLock { $0 }
+        next.loadCount += 1
+        do throws(ObjectStoreError) {
+            let credentials = try load()
+            let halfLife = credentials.expiry.map { $0.subtractingSaturated(now) / 2 }
+            next.credentials = credentials
+            next.renewal = now.addingSaturated(halfLife ?? Self.rereadMilliseconds)
+            next.failure = nil
+        } catch {
+            next.renewal = clock.wallClockMilliseconds().addingSaturated(Self.retryMilliseconds)
+            next.failure = error
+        }
+        state.withLock { $0 = next }
+    }
+}

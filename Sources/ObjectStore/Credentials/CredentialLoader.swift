@@ -1,0 +1,116 @@
+internal import Settings
+internal import SystemIO
+internal import TextFormats
+internal import WebClient
+
+/// Gets credentials from their source. Files are read each time, because their tokens are rotated.
+struct CredentialLoader {
+    let pool: ConnectionPool
+    let authorities: String?
+
+    private static let maximumFileByteCount = 1 << 20
+
+    func load(_ source: CredentialSource) throws(ObjectStoreError) -> Credentials {
+        switch source {
+        case .fixed(let credentials): return credentials
+        case .profile(let name, let path):
+            let remedy =
+                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or choose a source with "
+                + BrokerSettings.storeCredentials.name
+            let values = Self.section(name, of: try Self.read(path, remedy: remedy))
+            return try Credentials(
+                keyID: values["aws_access_key_id"], secret: values["aws_secret_access_key"],
+                sessionToken: values["aws_session_token"], origin: "the profile \(name) of \(path)")
+        case .webIdentity(let url, let role, let session, let tokenPath):
+            let form = [
+                "Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": role,
+                "RoleSessionName": session, "WebIdentityToken": try Self.read(tokenPath),
+            ]
+            let answer = try ask(url, content: Array(SignedRequest.encode(form).utf8), usesProxy: true)
+            let fields = XMLTree.parse(answer)?["AssumeRoleWithWebIdentityResult"]?["Credentials"]
+            return try Self.temporary(from: url, tokenField: "SessionToken") { fields?[$0]?.text }
+        case .instance(let url):
+            let token = try ask(
+                url + "/latest/api/token", method: "PUT",
+                headers: ["X-aws-ec2-metadata-token-ttl-seconds: 300"],
+                content: [])
+            let headers = ["X-aws-ec2-metadata-token: \(Self.text(token))"]
+            let roles = url + "/latest/meta-data/iam/security-credentials/"
+            let role = PercentText.encode(Self.text(try ask(roles, headers: headers)), keeping: "-._+=,@")
+            return try askAgent(roles + role, headers: headers)
+        case .container(let url, let tokenPath):
+            guard let tokenPath else { return try askAgent(url, headers: []) }
+            let token = try Self.read(tokenPath)
+            return try askAgent(url, headers: ["Authorization: \(token)"])
+        }
+    }
+
+    /// The keys of one profile in AWS's `credentials` or `config` file.
+    static func section(_ name: String, of file: String) -> [String: String] {
+        var values: [String: String] = [:]
+        var isInside = false
+        for line in file.split(whereSeparator: \.isNewline).map(\.withoutOuterSpace) {
+            if line.hasPrefix("[") {
+                let title = line.dropFirst().prefix { $0 != "]" }.withoutOuterSpace
+                isInside = title == name || title == "profile \(name)"
+            } else if isInside, let sign = line.firstIndex(of: "=") {
+                values[line[..<sign].withoutOuterSpace.lowercased()] =
+                    line[sign...].dropFirst().withoutOuterSpace
+            }
+        }
+        return values
+    }
+
+    private func askAgent(_ url: String, headers: [String]) throws(ObjectStoreError) -> Credentials {
+        let fields = JSONValue(parsing: try ask(url, headers: headers))
+        return try Self.temporary(from: url, tokenField: "Token") { fields?[$0]?.text }
+    }
+
+    /// - Parameter usesProxy: false for the machine's own agents. A proxy would ask those of its machine.
+    private func ask(
+        _ url: String, method: String? = nil, headers: [String] = [], content: [UInt8]? = nil,
+        usesProxy: Bool = false
+    ) throws(ObjectStoreError) -> [UInt8] {
+        let subject = "no credentials from \(url)"
+        guard headers.allSatisfy(\.fitsHeader) else {
+            throw ObjectStoreError(.refused, "\(subject): its token has unprintable characters")
+        }
+        var request = WebRequest(url: url)
+        request.method = method
+        request.headers = headers
+        request.content = content
+        request.authorities = authorities
+        request.usesProxy = usesProxy
+        let transfer = Transfer(pool)
+        try pool.send(request, transfer, server: subject)
+        if let fault = S3Fault(status: transfer.status, headers: [:], body: transfer.body) {
+            throw ObjectStoreError(
+                fault.kind == .unavailable ? .unavailable : .refused, "\(subject): \(fault.summary)")
+        }
+        return transfer.body
+    }
+
+    private static func temporary(
+        from url: String, tokenField: String, field: (String) -> String?
+    ) throws(ObjectStoreError) -> Credentials {
+        var credentials = try Credentials(
+            keyID: field("AccessKeyId"), secret: field("SecretAccessKey"), sessionToken: field(tokenField),
+            origin: "the answer of \(url)")
+        credentials.expiry = field("Expiration").flatMap { CalendarTime.milliseconds($0) }
+        return credentials
+    }
+
+    private static func read(_ path: String, remedy: String = "check the path of the token")
+        throws(ObjectStoreError) -> String
+    {
+        do throws(IOError) {
+            return text(try WholeFile.read(path, maximumByteCount: maximumFileByteCount))
+        } catch {
+            throw ObjectStoreError(.refused, "no credentials: \(error); \(remedy)")
+        }
+    }
+
+    private static func text(_ bytes: [UInt8]) -> String {
+        String(decoding: TextEncoding.utf8(bytes), as: UTF8.self).withoutOuterSpace
+    }
+}

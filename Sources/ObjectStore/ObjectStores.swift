@@ -1,0 +1,116 @@
+public import Settings
+internal import SystemIO
+
+/// Opens the store that settings or a command line name.
+public enum ObjectStores {
+    /// The store of `dmq.remote.storage.url`; nil if that is not set. Sends no request and loads no library.
+    public static func open(_ settings: SettingValues) throws(ObjectStoreError) -> (any ObjectStore)? {
+        guard let url = settings[BrokerSettings.remoteStorageURL], !url.isEmpty else { return nil }
+        return try open(url, settings)
+    }
+
+    /// The store at a URL, with the endpoint and the credentials of `settings`.
+    public static func open(_ url: String, _ settings: SettingValues) throws(ObjectStoreError)
+        -> any ObjectStore
+    {
+        switch try StoreLocation(url) {
+        case .folder(let path): return FolderStore(path: path, fileSystem: PosixFileSystem())
+        case .bucket(let name, let prefix):
+            let options = StoreOptions(settings: settings, environment: ProcessEnvironment.all)
+            return try S3Store(S3Address(bucket: name, prefix: prefix, options), options)
+        }
+    }
+
+    /// The settings of a command that takes a store's URL.
+    /// - Parameters:
+    ///   - file: the path of a broker's settings.
+    ///   - pairs: `KEY=VALUE`, where `dmq.remote.storage.` may be left out of the key.
+    public static func settings(file: String?, pairs: [String]) throws -> SettingValues {
+        let prefix = "dmq.remote.storage."
+        let entries = try pairs.map { pair -> (key: String, value: String) in
+            guard let sign = pair.firstIndex(of: "=") else {
+                throw ObjectStoreError(.refused, "--store takes KEY=VALUE, such as region=eu-west-1")
+            }
+            let key = String(pair[..<sign])
+            return (key.hasPrefix(prefix) ? key : prefix + key, String(pair[sign...].dropFirst()))
+        }
+        let limit = SettingValues.maximumFileByteCount
+        let bytes = try file.map { try WholeFile.read($0, maximumByteCount: limit) }
+        return try SettingValues.starting(file: bytes, commandLine: entries).values
+    }
+
+    /// Whether an argument is meant as a URL, also one of a kind that `open` refuses, and not as a path.
+    public static func isURL(_ text: String) -> Bool {
+        text.drop { $0.isLetter || $0.isNumber }.starts(with: "://")
+    }
+}
+
+/// The parts of a store's URL.
+enum StoreLocation: Equatable {
+    /// The prefix is empty or ends with a slash.
+    case bucket(name: String, prefix: String)
+    case folder(path: String)
+
+    init(_ url: String) throws(ObjectStoreError) {
+        let parts = url.split(separator: "/").dropFirst().map { String($0) }
+        if url.hasPrefix("file:///"), !parts.isEmpty {
+            self = .folder(path: "/" + parts.joined(separator: "/"))
+        } else if url.hasPrefix("s3://"), let name = parts.first, name.isHostLabel {
+            try checkKey(parts.joined(separator: "/"))
+            self = .bucket(name: name, prefix: parts.dropFirst().map { $0 + "/" }.joined())
+        } else {
+            // The URL is not repeated, because it may contain a password.
+            throw ObjectStoreError(
+                .refused,
+                "the URL of a store is s3://BUCKET/PREFIX or file:///PATH; a server's address belongs in "
+                    + BrokerSettings.storeEndpoint.name)
+        }
+    }
+}
+
+/// Refuses keys that could lead out of the store's prefix. Some keys are read from the store itself.
+func checkKey(_ key: String) throws(ObjectStoreError) {
+    let parts = key.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+    if key.utf8.contains(0) || parts.contains(where: { "..".utf8.starts(with: $0) }) {
+        throw ObjectStoreError(.refused, "'\(key)' cannot be the key of an object")
+    }
+}
+
+/// Settings, with AWS's environment variables for those that are not set.
+struct StoreOptions {
+    let settings: SettingValues
+    let environment: [String: String]
+
+    /// Empty text counts as not set, here and in `variable`.
+    func text(_ setting: BrokerSetting<String?>, or variables: String...) -> String? {
+        if let value = settings[setting], !value.isEmpty { return value }
+        return variables.compactMap(variable).first
+    }
+
+    func variable(_ name: String) -> String? { environment[name].flatMap { $0.isEmpty ? nil : $0 } }
+
+    var region: String {
+        text(BrokerSettings.storeRegion, or: "AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1"
+    }
+
+    /// The host of one of AWS's services in the region.
+    func host(ofService service: String) -> String {
+        "\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+    }
+}
+
+extension String {
+    /// Whether it can be put into a host name, as buckets and regions are.
+    var isHostLabel: Bool {
+        !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
+    }
+
+    /// Whether it is printable ASCII, which cannot end a header.
+    var fitsHeader: Bool { utf8.allSatisfy { (0x20..<0x7F).contains($0) } }
+}
+
+extension StringProtocol {
+    var withoutOuterSpace: String {
+        String(drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
+    }
+}

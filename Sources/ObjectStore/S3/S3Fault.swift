@@ -1,0 +1,77 @@
+internal import Settings
+
+/// An error response of S3 or of a service for credentials.
+///
+/// Only its code is shown. The other fields can repeat the request, with its token.
+struct S3Fault {
+    let status: Int
+    /// Empty if the body has none.
+    let code: String
+    /// Where the bucket is, if the server tells.
+    private let region: String?
+
+    /// Nil for a success. Servers that fail after they have sent the status put an error into the body.
+    init?(status: Int, headers: [String: String], body: [UInt8]) {
+        let isSuccess = (200..<300).contains(status)
+        // The body is an object of dmq, or too large for an error.
+        if isSuccess, headers[UploadChecksums.storedHeader] != nil || body.count > 16 << 10 { return nil }
+        let root = body.isEmpty ? nil : XMLTree.parse(body)
+        let error = root?.name == "Error" ? root : root?["Error"]
+        if isSuccess, error == nil { return nil }
+        func word(_ text: String?) -> String? { text.flatMap { $0.isHostLabel && $0.count < 64 ? $0 : nil } }
+        self.status = status
+        code = word(error?["Code"]?.text) ?? ""
+        region = word(headers["x-amz-bucket-region"] ?? error?["Region"]?.text)
+    }
+
+    /// Whether newer credentials could help.
+    var blamesCredentials: Bool {
+        [
+            "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+        ]
+        .contains(code)
+    }
+
+    var kind: ObjectStoreError.Kind {
+        switch code {
+        case "NoSuchKey": .notFound
+        case "BadDigest", "XAmzContentChecksumMismatch": .damaged
+        case "RequestTimeout", "IncompleteBody", "Throttling", "IDPCommunicationError": .unavailable
+        default: isPassing ? .unavailable : .refused
+        }
+    }
+
+    /// A new bucket of AWS answers with 307 until its name has spread.
+    private var isPassing: Bool {
+        switch status {
+        case 501: false
+        case ..<300, 307, 408, 409, 429, 500...: true
+        default: false
+        }
+    }
+
+    var summary: String { code.isEmpty ? "status \(status)" : "status \(status), \(code)" }
+
+    /// - Parameters:
+    ///   - permission: the action of IAM that the request needs.
+    ///   - origin: where the credentials are from.
+    func error(_ address: S3Address, permission: String, origin: String) -> ObjectStoreError {
+        var remedy: String? =
+            switch code {
+            case "NoSuchBucket": "create the bucket \(address.bucket), or correct the URL"
+            case "InvalidAccessKeyId": "the server does not know the access key from \(origin)"
+            case "SignatureDoesNotMatch": "the secret access key from \(origin) is wrong"
+            case "ExpiredToken", "InvalidToken": "the session token from \(origin) is not valid"
+            case "AccessDenied": "allow \(permission) for the credentials from \(origin)"
+            case "RequestTimeTooSkewed": "set this machine's clock"
+            case "AuthorizationHeaderMalformed": "check \(BrokerSettings.storeRegion.name)"
+            case "" where kind == .refused: "check that \(address.host) is an S3 server"
+            default: nil
+            }
+        if kind == .refused, let region, region != address.region {
+            remedy = "set \(BrokerSettings.storeRegion.name)=\(region)"
+        }
+        return ObjectStoreError(kind, remedy.map { "\(summary); \($0)" } ?? summary)
+    }
+}
