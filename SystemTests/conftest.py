@@ -1,4 +1,4 @@
-"""The option --dmq, the fixture `system`, the order of tests, and logs in the reports of failures."""
+"""The option --dmq, fixtures, the order of tests, and logs in the reports of failures."""
 
 import json
 import os
@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness import RELEASED, ROOT, System
+from object_stores import KEY_ID, SECRET, MockStore
 from scripts.ports import reserve
 
 
@@ -50,6 +51,22 @@ def system(request, tmp_path):
     system = System(request.config.option.dmq.absolute(), tmp_path)
     yield system
     system.close()
+
+
+@pytest.fixture
+def mock_store(monkeypatch, tmp_path):
+    """Hides the machine's credentials and proxies, and points all of AWS's endpoints at a mock."""
+    for name in list(os.environ):
+        if name.startswith(("AWS_", "MINIO_", "DMQ_REMOTE_")) or name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
+    with MockStore() as store:
+        for name in ["ENDPOINT_URL", "EC2_METADATA_SERVICE_ENDPOINT", "CONTAINER_CREDENTIALS_FULL_URI"]:
+            monkeypatch.setenv(f"AWS_{name}", store.url)
+        monkeypatch.setenv("AWS_ACCESS_KEY_ID", KEY_ID)
+        monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", SECRET)
+        monkeypatch.setenv("HOME", str(tmp_path))
+        yield store
+        store.shutdown()
 
 
 @pytest.hookimpl(wrapper=True)

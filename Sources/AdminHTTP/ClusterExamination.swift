@@ -32,6 +32,7 @@ struct ClusterExamination {
         for id in found.missing + unreachable where registered.contains(id) && !facts.fenced.contains(id) {
             facts.silent.updateValue(nil, forKey: id)
         }
+        for directory in directories { facts.storeFailures[directory.broker] = directory.storeFailure }
         facts.directories = directories.flatMap { directory in
             directory.problems.map {
                 Finding.ofDirectory(directory.result.logDir, broker: directory.broker, $0)
@@ -99,6 +100,8 @@ struct ClusterExamination {
         let broker: Int32
         let result: DescribeLogDirsResponse.DescribeLogDirsResult
         let reserveByteCount: Int64
+        /// Why its broker's requests to the object store fail.
+        let storeFailure: String?
 
         var isOffline: Bool { result.errorCode != .none }
         var trouble: DiskTrouble? { result.troubleCode.flatMap { DiskTrouble(rawValue: $0) } }
@@ -124,7 +127,7 @@ struct ClusterExamination {
         let responses = others.answers.map { ($0.broker, $0.response) } + [(own.nodeID, response)]
         let directories = responses.sorted { $0.0 < $1.0 }.flatMap { broker, response in
             response.results.map {
-                Directory(broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0)
+                Directory(broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0, storeFailure: RemoteStorageReport(response.unknownTaggedFields)?.failure)
             }
         }
         return (directories, others.missing)

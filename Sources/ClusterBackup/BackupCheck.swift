@@ -1,5 +1,6 @@
 internal import ClusterTools
 import RecordFormat
+public import Settings
 import SystemIO
 
 /// Reads a whole backup and verifies all checksums and counts. Needs no cluster.
@@ -14,9 +15,10 @@ public struct BackupCheck: Sendable {
     /// - Parameters:
     ///   - path: the folder of a backup, or a content file in it.
     ///   - selection: names and patterns of topics; empty for all.
+    ///   - store: the endpoint and the credentials, if `path` is the URL of a bucket.
     ///   - observer: gets a warning for each damaged partition.
-    public init(_ path: String, topics selection: [String] = [], _ observer: CopyObserver) throws {
-        let folder = try BackupFolder(reading: path, warn: observer.warn)
+    public init(_ path: String, topics selection: [String] = [], store: SettingValues = SettingValues(), _ observer: CopyObserver) throws {
+        let folder = try BackupFolder(reading: path, store, warn: observer.warn)
         guard let content = try folder.read() else {
             throw CommandFailure("there is no backup in \(folder.path)")
         }

@@ -15,6 +15,8 @@ struct BackupContent {
         return partitions.contains { $0.generation > 0 || $0.start != nil || $0.isDoubtful } ? 2 : 1
     }
 
+    var recordCount: Int64 { topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount } }
+
     /// The copied records of a partition.
     struct Partition: Equatable {
         let number: Int32
@@ -31,6 +33,8 @@ struct BackupContent {
         var generation: Int64 = 0
         /// The copy may lack tombstones, and has to be made again.
         var isDoubtful = false
+        /// Where the first batch begins. Pruning raises it, only in a bucket.
+        var firstPosition: Int64 = 0
     }
 
     /// A setting that differs from its default.
@@ -46,6 +50,8 @@ struct BackupContent {
         var replicationFactor: Int?
         var settings: [ChangedSetting] = []
         var partitions: [Partition] = []
+        /// The start of the first run that did not find the topic in the cluster.
+        var missingSince: Int64?
     }
 
     /// The committed offset of a group, which refers to the offsets of the cluster.
@@ -121,6 +127,7 @@ extension BackupContent {
             json.field("name", topic.name)
             json.field("id", "\(topic.id)")
             json.field("replicationFactor", topic.replicationFactor)
+            if let time = topic.missingSince { json.field("missingSince", time) }
             write(topic.settings, "settings", to: &json)
             json.array("partitions") { json in
                 for partition in topic.partitions {
@@ -133,6 +140,7 @@ extension BackupContent {
                         if let start = partition.start { json.field("start", start.rawValue) }
                         if partition.generation > 0 { json.field("generation", partition.generation) }
                         if partition.isDoubtful { json.field("doubtful", true) }
+                        if partition.firstPosition > 0 { json.field("first", partition.firstPosition) }
                     }
                 }
             }
@@ -208,7 +216,7 @@ extension BackupContent {
         guard factor.map({ (1...Int64(Int16.max)).contains($0) }) != false else { return nil }
         return Topic(
             name: name, id: id, replicationFactor: factor.map { Int($0) }, settings: settings,
-            partitions: partitions)
+            partitions: partitions, missingSince: json["missingSince"]?.integer)
     }
 
     /// Whether a name cannot lead out of the folder: it becomes a part of paths.
@@ -230,7 +238,8 @@ extension BackupContent {
             number: number, next: next.map { Offset($0) }, byteCount: byteCount, recordCount: recordCount,
             lastPosition: last, start: start.map { Offset($0) }, generation: generation)
         if case .bool(true)? = json["doubtful"] { partition.isDoubtful = true }
-        return partition
+        partition.firstPosition = json["first"]?.integer ?? 0
+        return (0...(last ?? byteCount)).contains(partition.firstPosition) ? partition : nil
     }
 
     private static func commit(_ json: JSONValue) -> Commit? {

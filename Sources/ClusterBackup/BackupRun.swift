@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 public import DMQClient
 import RecordFormat
+public import Settings
 import SystemIO
 
 /// Copies topics, settings, permissions and group offsets of a running cluster into a folder.
@@ -36,15 +37,16 @@ public final class BackupRun {
     /// - Parameters:
     ///   - path: an empty folder, or an earlier backup of the same cluster, which is continued.
     ///   - selection: names and patterns of topics; empty for all, or for those of the earlier backup.
+    ///   - store: the endpoint and the credentials, if `path` is the URL of a bucket.
     public init(
-        to path: String, topics selection: [String] = [], _ client: Client, _ observer: CopyObserver
+        to path: String, topics selection: [String] = [], store: SettingValues = SettingValues(), _ client: Client, _ observer: CopyObserver
     ) async throws {
         self.client = client
         self.observer = observer
         // Before the folder is created.
         let cluster = try await Admin(sharingTimeoutOf: client).describeCluster(includesFenced: true)
         brokerCount = cluster.brokers.count
-        folder = try BackupFolder(writing: path, warn: observer.warn)
+        folder = try BackupFolder(writing: path, store, warn: observer.warn)
         content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
         earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
         earlier.completed = content.completed ?? start
@@ -66,7 +68,8 @@ public final class BackupRun {
     /// Copies the records and everything else. On return the backup is on stable storage. Call it once.
     /// - Parameter isStopRequested: asked between fetches. If it returns true, the copied records are synced
     ///   and the call throws.
-    public func run(isStopRequested: () -> Bool = { false }) async throws -> CopySummary {
+    /// - Parameter pruningAge: a complete run removes what the cluster has deleted, if it is this old.
+    public func run(pruningAge: Duration? = nil, isStopRequested: () -> Bool = { false }) async throws -> CopySummary {
         content.completed = nil
         try folder.write(content)
         var progress = CopyProgress(records: 0, observer)
@@ -77,11 +80,16 @@ public final class BackupRun {
         try await readClusterSettings()
         if isComplete { content.completed = start }
         try folder.write(content)
+        var prunedCount: Int64 = 0
+        if isComplete, let pruningAge {
+            let limit = start.subtractingSaturated(pruningAge.wholeMilliseconds)
+            prunedCount = try BackupPruning(folder: folder, limit: limit).run(&content)
+            try folder.write(content)
+        }
         try folder.tidy(content)
-        let recordCount = content.topics.flatMap(\.partitions).reduce(0) { $0 + $1.recordCount }
         return CopySummary(
-            byteCount: progress.byteCount, topicCount: content.topics.count, recordCount: recordCount,
-            isClean: isComplete && !hasLosses)
+            byteCount: progress.byteCount, topicCount: content.topics.count, recordCount: content.recordCount,
+            isClean: isComplete && !hasLosses, prunedRecordCount: prunedCount)
     }
 
     private func reportIncomplete(_ text: String) {
@@ -131,6 +139,10 @@ public final class BackupRun {
     }
 
     private func noteDeleted(_ name: String) {
+        guard let place = content.topics.firstIndex(where: { $0.name == name }) else {
+            return observer.warn("\(name) does not exist")
+        }
+        content.topics[place].missingSince = content.topics[place].missingSince ?? start
         observer.warn("\(name) does not exist any more; the backup keeps its records")
     }
 
@@ -151,6 +163,7 @@ public final class BackupRun {
                 content.topics[place] = new
                 content.commits.removeAll { $0.partition.topic == topic.name }
             }
+            content.topics[place].missingSince = nil
             content.topics[place].replicationFactor =
                 brokerCount == 1 ? nil : topic.partitions.map(\.replicas.count).max()
             while content.topics[place].partitions.count < topic.partitions.count {

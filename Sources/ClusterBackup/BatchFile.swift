@@ -4,9 +4,10 @@ import SystemIO
 
 /// Reads the batches of a partition one after the other.
 final class BatchFile {
-    private let file: any File
+    private let file: any RecordReader
+    private let path: String
     private let byteCount: Int64
-    private var position: Int64 = 0
+    private var position: Int64
     /// Stands for the batch before `position`: its records that `skip(before:)` has left.
     private var rest: (bytes: BufferSlice, header: RecordBatchHeader)?
     private let headerBuffer = IOBuffer(byteCount: RecordBatchHeader.byteCount)
@@ -14,14 +15,12 @@ final class BatchFile {
     /// A batch that is larger is damaged: brokers refuse requests of this size.
     private static let maximumBatchByteCount = 1 << 30
 
-    init(_ file: any File, byteCount: Int64) throws {
+    /// - Parameter positions: of the batches in the file.
+    init(_ file: any RecordReader, _ positions: Range<Int64>, path: String) {
         self.file = file
-        self.byteCount = byteCount
-        let found = try file.byteCount()
-        guard found >= byteCount else {
-            throw CommandFailure("\(file.path) has \(found) bytes instead of \(byteCount): it is damaged")
-        }
-        file.advise(.sequential, 0..<byteCount)
+        self.path = path
+        position = positions.lowerBound
+        byteCount = positions.upperBound
     }
 
     /// The header of the next batch, which `skip` or `readBatch` must follow; nil at the end.
@@ -29,7 +28,7 @@ final class BatchFile {
         if let rest { return rest.header }
         if position == byteCount { return nil }
         let buffer = headerBuffer
-        let count = try file.read(into: buffer, 0..<RecordBatchHeader.byteCount, at: position)
+        let count = try file.read(into: buffer, at: position)
         let bytes = buffer.bytes(0..<count)
         do throws(RecordBatchError) {
             let header = try RecordBatchHeader(parsing: bytes)
@@ -65,7 +64,7 @@ final class BatchFile {
     /// The last batch and its position.
     /// - Parameter known: that position; nil: all headers are read.
     func last(at known: Int64?) throws -> (header: RecordBatchHeader, position: Int64)? {
-        position = known ?? 0
+        position = known ?? position
         var last: (header: RecordBatchHeader, position: Int64)?
         while let header = try peek() {
             last = (header, position)
@@ -93,7 +92,7 @@ final class BatchFile {
     func readBatch(_ header: RecordBatchHeader) throws -> BufferSlice {
         if let rest = rest.take() { return rest.bytes }
         let buffer = IOBuffer(byteCount: header.byteCount)
-        let count = try file.read(into: buffer, 0..<header.byteCount, at: position)
+        let count = try file.read(into: buffer, at: position)
         let bytes = buffer.bytes(0..<count)
         do throws(RecordBatchError) {
             try RecordBatch.validate(bytes, header: header)
@@ -105,6 +104,6 @@ final class BatchFile {
     }
 
     private func damage(_ error: RecordBatchError) -> CommandFailure {
-        CommandFailure("\(file.path) is damaged at byte \(position): \(error)")
+        CommandFailure("\(path) is damaged at byte \(position): \(error)")
     }
 }

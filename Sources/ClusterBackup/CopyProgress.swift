@@ -47,4 +47,5 @@ public struct CopySummary: Sendable, Equatable {
     public let recordCount: Int64
     /// Everything could be copied, and nothing was missed or lost.
     public let isClean: Bool
+    public internal(set) var prunedRecordCount: Int64 = 0
 }

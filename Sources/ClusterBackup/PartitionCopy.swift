@@ -49,7 +49,7 @@ final class PartitionCopy {
     private var hasSeenGaps = false
     private var firstResponseTime: UInt64?
     /// Open while it has bytes that are not synced.
-    private var file: (any File)?
+    private var file: (any RecordWriter)?
 
     /// - Parameters:
     ///   - stored: the earlier copy, which ends within `bounds`, or an empty one.
@@ -146,7 +146,7 @@ final class PartitionCopy {
         guard let last = parts.last else { return 0 }
         let file = try self.file ?? folder.openForAppending(topic, state)
         self.file = file
-        try file.write(parts.map(\.bytes), at: state.byteCount)
+        try file.append(parts.map(\.bytes))
         let byteCount = parts.reduce(0) { $0 + $1.bytes.byteCount }
         state.byteCount += Int64(byteCount)
         state.recordCount += parts.reduce(0) { $0 + Int64($1.header.recordCount) }
@@ -156,7 +156,7 @@ final class PartitionCopy {
 
     /// Makes the copied records durable, and enters them into the content, which can then be written.
     func checkpoint(_ content: inout BackupContent) throws {
-        try file.take()?.sync(.full)
+        try file.take()?.sync()
         if isReplacement && outcome != .done { return }
         content.topics[topicIndex].partitions[Int(state.number)] = state
     }

@@ -52,7 +52,8 @@ final class PartitionRestore {
     /// once the records have other sequence numbers. Clusters count the IDs that they assign from 0, and
     /// never get to 2^62.
     static func producerID(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) -> ProducerID {
-        let name = Array("\(topic.id) \(partition.generation) \(partition.start ?? .zero)".utf8)
+        let pruned = partition.firstPosition > 0 ? " \(partition.firstPosition)" : ""
+        let name = Array("\(topic.id) \(partition.generation) \(partition.start ?? .zero)\(pruned)".utf8)
         return ProducerID(1 << 62 | Int64(CRC32C.checksum(name.span.bytes)))
     }
 

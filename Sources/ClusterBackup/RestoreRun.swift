@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 public import DMQClient
 import RecordFormat
+public import Settings
 import SystemIO
 
 /// Writes a backup to a running cluster, and changes nothing that exists there.
@@ -14,6 +15,8 @@ public final class RestoreRun {
         public var allowsIncomplete = false
         /// Also restores records that retention or trimming had deleted in the cluster.
         public var includesDeletedRecords = false
+        /// The endpoint and the credentials for a bucket.
+        public var store = SettingValues()
 
         public init() {}
     }
@@ -41,7 +44,7 @@ public final class RestoreRun {
         self.options = options
         self.client = client
         self.observer = observer
-        folder = try BackupFolder(reading: path, warn: observer.warn)
+        folder = try BackupFolder(reading: path, options.store, warn: observer.warn)
         guard let content = try folder.read() else {
             throw CommandFailure("there is no backup in \(folder.path)")
         }

@@ -661,6 +661,7 @@ def usage(client):
            [(0, 0, True), (0, 2, False)])
     expect(partitions[1]["sizeBytes"], aged["sizeBytes"])
     client.get("/api/v1/storage/usage/none", 404)
+    expect(client.get("/api/v1/storage/usage/aged/tiers"), {"tiers": [], "stores": []})
 
 
 @check

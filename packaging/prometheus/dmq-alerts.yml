@@ -69,6 +69,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The balancer is paused, and would not restore the replicas of a lost broker"
+      - alert: DmqObjectStoreFails
+        expr: dmq_remote_failure_seconds > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The object store has failed for {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+      - alert: DmqObjectStoreErrors
+        expr: >-
+          sum by (job, instance) (rate(dmq_remote_errors_total[5m]))
+          / sum by (job, instance) (rate(dmq_remote_requests_total[5m])) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the store requests of {{ $labels.instance }} fail"
+      - alert: DmqUploadLag
+        expr: max by (job, topic) (dmq_remote_upload_lag_seconds) > 1800
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A segment of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for its upload"
       - alert: DmqDiskAlmostFull
         expr: dmq_log_directory_free_bytes / dmq_log_directory_volume_bytes < 0.1
         for: 5m

@@ -9,6 +9,7 @@ import { button, confirm, data, dialog, field, figures, h, link, note, omissions
 import { recordsTab } from './records.js';
 import { settingsTable } from './settings.js';
 import { bytes, count, duration, perSecond, plural, rate } from './text.js';
+import { tierSection } from './tiers.js';
 
 // More topics are not measured all at once: only those on the page are.
 const measuredAtOnce = 500;
@@ -218,6 +219,7 @@ function partitionsTab(view, content, name) {
     view.every(5, async () => {
         const [topic, usage] = await Promise.all([
             view.get(api`/api/v1/metadata/topics/${name}`), view.get(api`/api/v1/storage/usage/${name}`)]);
+        const tiers = topic.config?.['remote.storage.enable']?.toLowerCase() === 'true' && await tierSection(view, name);
         const partitions = usage.partitions.map((partition, index) => ({ ...topic.partitions[index], ...partition }));
         const sum = (key) => partitions.reduce((total, partition) => total + (partition[key] ?? 0), 0);
         const missing = partitions.filter((partition) => partition.logEndOffset == null).length;
@@ -250,7 +252,7 @@ function partitionsTab(view, content, name) {
                 { name: 'Next deletion', isMinor: true, cell: (partition) => partition.nextDeletion
                     ? [deletion(partition.nextDeletion), h('span.quiet', ' · up to offset '
                         + count(partition.nextDeletion.lastOffset))] : partition.sizeBytes == null ? '–' : 'none' },
-            ], partitions, { label: 'Partitions' }));
+            ], partitions, { label: 'Partitions' }), tiers);
         last = now;
     });
 }

@@ -35,7 +35,8 @@ extension Admin {
                 Self.failure(.describeLogDirs, name, "log directories", response.errorCode, nil)
             },
             { response, _ in
-                response.results.map { LogDirectoryDescription($0, broker: broker) }
+                let store = RemoteStorageReport(response.unknownTaggedFields)
+                return response.results.map { LogDirectoryDescription($0, broker: broker, store: store) }
                     .sorted { $0.path < $1.path }
             })
     }
@@ -64,7 +65,8 @@ extension Admin {
 }
 
 extension LogDirectoryDescription {
-    init(_ result: DescribeLogDirsResponse.DescribeLogDirsResult, broker: Int32) {
+    init(_ result: DescribeLogDirsResponse.DescribeLogDirsResult, broker: Int32, store: RemoteStorageReport? = nil) {
+        remoteStorage = store.map(RemoteStorageDescription.init)
         self.broker = broker
         path = result.logDir
         fault =
@@ -77,7 +79,8 @@ extension LogDirectoryDescription {
             topic.partitions.map {
                 Replica(
                     partition: TopicPartition(topic: topic.name, partition: $0.partitionIndex),
-                    byteCount: $0.partitionSize, offsetLag: $0.offsetLag, isFuture: $0.isFutureKey)
+                    byteCount: $0.partitionSize, offsetLag: $0.offsetLag, isFuture: $0.isFutureKey,
+ remote: RemoteLogReport($0.unknownTaggedFields).map(RemoteLogDescription.init))
             }
         }.sorted {
             ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)

@@ -138,6 +138,8 @@ public struct LogDirectoryDescription: Sendable {
         public let offsetLag: Int64
         /// Whether it is a copy that will replace the replica in another directory.
         public let isFuture: Bool
+        /// Only for the leader of a tiered partition. Kafka's brokers do not report it.
+        public let remote: RemoteLogDescription?
     }
 
     /// Why other brokers take over from a directory that is online.
@@ -163,4 +165,6 @@ public struct LogDirectoryDescription: Sendable {
     /// new leader did not have them. Kafka's brokers do not report it.
     public let lostRecordCount: Int64
     public let replicas: [Replica]
+    /// The same for all directories of a broker; nil without tiered storage, and from Kafka's brokers.
+    public let remoteStorage: RemoteStorageDescription?
 }

@@ -12,14 +12,16 @@ enum BackupCommand {
             let path = command.arguments[0]
             let line = ProgressLine()
             defer { line.erase() }
-            let backup = try await BackupRun(to: path, topics: command.texts("topic"), client, line.observer)
+            let backup = try await BackupRun(to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client, line.observer)
             let stop = try StopRequest {}
             defer { stop.end() }
-            let summary = try await backup.run { stop.isRequested }
+            let age = command.has("prune") ? command.duration("prune") : nil
+            let summary = try await backup.run(pruningAge: age) { stop.isRequested }
             try output.line(
                 "\(path): \(ByteCountText.format(summary.byteCount)) copied; "
                     + "\(counted(summary.topicCount, "topic")) with \(counted(summary.recordCount, "record"))"
             )
+            if age != nil { try output.line("\(counted(summary.prunedRecordCount, "record")) pruned") }
             return summary.isClean
         }
     }
@@ -28,14 +30,19 @@ enum BackupCommand {
         "topic", short: "t", .text, placeholder: "TOPIC", repeats: true,
         summary: "only this topic, or topics that match a pattern such as 'events-*'")
 
+    private static let pruneOption = CommandOption(
+        "prune", .duration, placeholder: "AGE",
+        summary: "remove what the cluster has deleted, once it is older than this")
+
     private static let description = CommandDescription(
         name: "backup",
-        summary: "Copies topics, settings and group offsets of a running cluster into a folder.",
-        options: ClientOptions.all + [topicOption],
-        arguments: CommandArguments("FOLDER", count: 1...1, "the backup; a later run adds new records to it"),
+        summary: "Copies topics, settings and group offsets of a running cluster into a folder or bucket.",
+        options: ClientOptions.all + StoreArguments.all + [topicOption, pruneOption],
+        arguments: CommandArguments("FOLDER", count: 1...1, "the backup, also s3://BUCKET/PREFIX; a later run adds new records to it"),
         examples: [
             CommandExample("dmq backup /backup/dmq", "copies everything; run again, it copies what is new"),
             CommandExample("dmq backup /backup/events -t 'events-*'", "only some topics"),
+            CommandExample("dmq backup s3://backups/dmq --prune 30d", "to a bucket, with 30 days of history"),
             CommandExample("dmq restore /backup/dmq", "writes it to another cluster"),
         ],
         notes: [

@@ -14,6 +14,7 @@ enum RestoreCommand {
     private static func restore(_ command: ParsedCommand) async throws -> Int32 {
         var options = RestoreRun.Options()
         options.topics = command.texts("topic")
+        options.store = try StoreArguments.settings(command)
         options.allowsIncomplete = command.flag("incomplete")
         options.includesDeletedRecords = command.flag("all-records")
         return try await ClientOptions.withOutput(command) { client, output in
@@ -32,7 +33,7 @@ enum RestoreCommand {
     /// - Returns: the exit status, 1 if something is damaged.
     private static func check(_ command: ParsedCommand) throws -> Int32 {
         let line = ProgressLine()
-        let check = try BackupCheck(command.arguments[0], topics: command.texts("topic"), line.observer)
+        let check = try BackupCheck(command.arguments[0], topics: command.texts("topic"), store: StoreArguments.settings(command), line.observer)
         line.erase()
         let faultCount = check.damagedPartitionCount
         let time = check.completed.flatMap { CalendarTime.text(ofMilliseconds: $0) }
@@ -48,7 +49,7 @@ enum RestoreCommand {
 
     private static let description = CommandDescription(
         name: "restore", summary: "Writes topics, settings and group offsets of a backup to a cluster.",
-        options: ClientOptions.all + [
+        options: ClientOptions.all + StoreArguments.all + [
             BackupCommand.topicOption,
             CommandOption("check", .flag, summary: "only read the backup and verify its checksums"),
             CommandOption("incomplete", .flag, summary: "also restore a backup whose last run did not end"),

@@ -32,6 +32,7 @@ extension ClusterHealth.Report {
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
         facts.silent = silentBrokers.mapValues { $0.fact }
         for directory in directories {
+            facts.storeFailures[directory.broker] = directory.remoteStorage?.failure
             facts.directories += DirectoryProblem.all(
                 isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
                 totalByteCount: directory.totalByteCount, reserveByteCount: reserves[directory.broker] ?? 0,

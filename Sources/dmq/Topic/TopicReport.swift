@@ -10,6 +10,7 @@ struct TopicReport {
     private let admin: Admin
     private let client: Client
     private let output: Output
+    private let tiers = TierReport()
 
     init(_ command: ParsedCommand, _ admin: Admin, _ client: Client, _ output: Output) {
         self.command = command
@@ -90,21 +91,25 @@ struct TopicReport {
         let all = (try? await admin.describeSettings(of: .topic(topic.name))) ?? []
         let settings = all.filter { $0.source == "DYNAMIC_TOPIC_CONFIG" }
         let states = topic.partitions.map { replication.state(of: $0, topic.name, all) }
+        let isTiered = all.contains { $0.name == "remote.storage.enable" && $0.value?.lowercased() == "true" }
+        if isTiered { await tiers.load(Admin(client, command)) }
         if command.flag("json") {
-            try json(topic, settings, ends, states)
+            try json(topic, settings, ends, states, isTiered: isTiered)
         } else {
             try text(topic, settings, ends, states)
+            if isTiered { try tiers.write(topic, to: output) }
         }
     }
 
     private func json(
-        _ topic: TopicDescription, _ settings: [ConfigEntry], _ ends: Ends?, _ states: [ReplicaState]
+        _ topic: TopicDescription, _ settings: [ConfigEntry], _ ends: Ends?, _ states: [ReplicaState], isTiered: Bool
     ) throws {
         try output.json { json in
             json.field("topic", topic.name)
             json.field("id", topic.id.description)
             json.field("internal", topic.isInternal)
             json.object("config") { json in for entry in settings { json.field(entry.name, entry.value) } }
+            if isTiered { tiers.write(topic, to: &json) }
             json.array("partitions") { json in
                 for (partition, state) in zip(topic.partitions, states) {
                     let place = TopicPartition(topic: topic.name, partition: partition.partition)

@@ -1,0 +1,45 @@
+import SystemIO
+
+/// Stores the files of a backup, in a folder or in a bucket. `BackupFolder` knows what is in them.
+protocol BackupFiles: AnyObject {
+    /// The files at the top whose names begin with `prefix`.
+    func names(prefix: String) throws -> [String]
+    /// Nil if there is no such file.
+    func read(_ name: String, maximumByteCount: Int) throws -> [UInt8]?
+    /// Replaces a file atomically. On return it is on stable storage.
+    func write(_ bytes: [UInt8], to name: String) throws
+    func remove(_ name: String) throws
+
+    /// - Throws: if some of the valid bytes are missing.
+    func reader(of file: RecordFile) throws -> any RecordReader
+    /// Removes what follows the valid bytes, and appends there.
+    func writer(of file: RecordFile) throws -> any RecordWriter
+    /// Removes the records that are in none of these files.
+    func removeRecords(except used: [RecordFile]) throws
+    /// Whether `removeRecords` frees the bytes before the valid ones.
+    var freesBeginnings: Bool { get }
+}
+
+/// The file with the batches of a partition. It need not exist while it has no valid bytes.
+struct RecordFile {
+    let name: String
+    /// The positions that a content file refers to.
+    let valid: Range<Int64>
+
+    init(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) {
+        let generation = partition.generation > 0 ? ".\(partition.generation)" : ""
+        name = "records/\(topic.name)/\(topic.id)/\(partition.number)\(generation).log"
+        valid = partition.firstPosition..<partition.byteCount
+    }
+}
+
+protocol RecordReader {
+    /// Fills `buffer`; returns fewer bytes only at the end.
+    func read(into buffer: IOBuffer, at position: Int64) throws -> Int
+}
+
+protocol RecordWriter: AnyObject {
+    func append(_ batches: [BufferSlice]) throws
+    /// On return all batches are on stable storage.
+    func sync() throws
+}

@@ -1,0 +1,52 @@
+import RecordFormat
+import SystemIO
+
+/// Removes from a backup what the cluster does not have any more, once it is older than a limit.
+struct BackupPruning {
+    let folder: BackupFolder
+    /// Milliseconds since 1970.
+    let limit: Int64
+
+    /// A file is rewritten only if that frees this part of it.
+    private static let worthwhileDivisor: Int64 = 4
+
+    /// Changes only the content. Its records go with `BackupFolder.tidy`, after it is written.
+    /// - Returns: the number of records that it has lost.
+    func run(_ content: inout BackupContent) throws -> Int64 {
+        let before = content.recordCount
+        try folder.removeEarlier(before: limit)
+        content.topics.removeAll { $0.missingSince ?? .max <= limit }
+        for (place, topic) in content.topics.enumerated() {
+            content.topics[place].partitions = try topic.partitions.map { try pruned(topic, $0) }
+        }
+        return before - content.recordCount
+    }
+
+    private func pruned(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) throws
+        -> BackupContent.Partition
+    {
+        guard let start = partition.start, let file = try folder.batches(topic, partition) else {
+            return partition
+        }
+        var rest = partition
+        while let header = try file.peek(), header.lastOffset < start, header.maxTimestamp.rawValue <= limit {
+            file.skip(header)
+            rest.firstPosition += Int64(header.byteCount)
+            rest.recordCount -= Int64(header.recordCount)
+        }
+        if rest.firstPosition == rest.byteCount { rest.lastPosition = nil }
+        if folder.freesBeginnings { return rest }
+        guard rest.firstPosition > rest.byteCount / Self.worthwhileDivisor else { return partition }
+
+        rest.generation += 1
+        (rest.firstPosition, rest.byteCount) = (0, 0)
+        let writer = try folder.openForAppending(topic, rest)
+        while let header = try file.peek() {
+            try writer.append([file.readBatch(header)])
+            rest.lastPosition = rest.byteCount
+            rest.byteCount += Int64(header.byteCount)
+        }
+        try writer.sync()
+        return rest
+    }
+}

@@ -1,0 +1,161 @@
+"""S3 servers on loopback: moto and MinIO, and a mock whose answers a test can replace."""
+
+import http.server
+import os
+import subprocess
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from xml.sax.saxutils import escape
+
+from harness import ROOT, System
+from rest_client import eventually
+from scripts.ports import free_port
+
+BUCKET = "bucket"
+KEY_ID = "test-key"
+SECRET = "test-secret-never-shown"
+
+# Installing needs the proxy and the home directory, which the fixture `mock_store` hides.
+INSTALL_ENVIRONMENT = dict(os.environ)
+
+
+def install(tool: str, name: str) -> str:
+    return subprocess.check_output([ROOT / "tools" / tool, name], env=INSTALL_ENVIRONMENT, text=True).strip()
+
+
+class S3Server:
+    """moto or MinIO, with an empty bucket."""
+
+    def __init__(self, system: System, kind: str) -> None:
+        port = free_port()
+        self.url = f"http://127.0.0.1:{port}"
+        command: list[object]
+        if kind == "moto":
+            install("python-environment", "s3")
+            command = [ROOT / ".build/python-s3/bin/python", "-m", "moto.server", "-H", "127.0.0.1", "-p", port]
+        else:
+            command = ["env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", f"MINIO_ROOT_USER={KEY_ID}"]
+            command += [f"MINIO_ROOT_PASSWORD={SECRET}", install("conda-program", "minio"), "server"]
+            command += ["--address", f"127.0.0.1:{port}", system.new_path("minio")]
+        self.process, _ = system.start(kind, *command)
+        eventually(self._create_bucket)
+
+    def _create_bucket(self) -> bool:
+        assert self.process.poll() is None, "the S3 server has ended"
+        signature = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
+        return subprocess.call(["curl", "-sfo", os.devnull, "-XPUT", *signature, f"{self.url}/{BUCKET}"]) == 0
+
+
+@dataclass
+class Request:
+    method: str
+    path: str
+    query: dict[str, str]
+    # Names in lower case.
+    headers: dict[str, str]
+    body: bytes
+    client_port: int
+
+
+@dataclass
+class Response:
+    status: int = 200
+    body: bytes = b""
+    headers: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass
+class StoredObject:
+    body: bytes
+    metadata: dict[str, str] = field(default_factory=dict)
+    modified: float = field(default_factory=time.time)
+
+
+def error(status: int, code: str) -> Response:
+    """Like AWS's errors, it has a field that must not be shown."""
+    return Response(status, f"<Error><Code>{code}</Code><Message>{SECRET}</Message></Error>".encode())
+
+
+class MockStore(http.server.ThreadingHTTPServer):
+    """A bucket in memory that checks nothing. `intercept` answers a request, or returns None to pass it on."""
+
+    PAGE_LENGTH = 3
+    request_queue_size = 128
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.objects: dict[str, StoredObject] = {}
+        self.requests: list[Request] = []
+        self.intercept: Callable[[Request], Response | None] = lambda _: None
+        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def keys(self, prefix: str = "") -> list[str]:
+        return [key for key in sorted(self.objects) if key.startswith(prefix)]
+
+    def answer(self, request: Request) -> Response:
+        bucket, _, key = request.path[1:].partition("/")
+        if bucket != BUCKET:
+            return error(404, "NoSuchBucket")
+        if not key:
+            return self._page(request.query["prefix"], request.query.get("continuation-token", ""))
+        if request.method == "PUT":
+            metadata = {name: text for name, text in request.headers.items() if name.startswith("x-amz-meta-")}
+            self.objects[key] = StoredObject(request.body, metadata)
+            return Response(headers={"ETag": '"1"'})
+        if request.method == "DELETE":
+            self.objects.pop(key, None)
+            return Response(204)
+        if not (found := self.objects.get(key)):
+            return error(404, "NoSuchKey")
+        if "range" not in request.headers:
+            return Response(200, found.body, found.metadata)
+        first, last = map(int, request.headers["range"].removeprefix("bytes=").split("-"))
+        if not (part := found.body[first : last + 1]):
+            return error(416, "InvalidRange")
+        return Response(206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(found.body)}"})
+
+    def _page(self, prefix: str, after: str) -> Response:
+        objects = dict(self.objects)
+        keys = [key for key in sorted(objects) if key.startswith(prefix) and key > after]
+        text = ""
+        for key in keys[: self.PAGE_LENGTH]:
+            text += f"<Contents><Key>{escape(key)}</Key><Size>{len(objects[key].body)}</Size>"
+            text += f"<LastModified>{iso_time(objects[key].modified)}</LastModified></Contents>"
+        if len(keys) > self.PAGE_LENGTH:
+            token = escape(keys[self.PAGE_LENGTH - 1])
+            text += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{token}</NextContinuationToken>"
+        return Response(200, f"<ListBucketResult>{text}</ListBucketResult>".encode())
+
+
+def iso_time(seconds: float) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: MockStore
+
+    def respond(self) -> None:
+        path, _, query = self.path.partition("?")
+        request = Request(
+            self.command,
+            urllib.parse.unquote(path),
+            dict(urllib.parse.parse_qsl(query, keep_blank_values=True)),
+            {name.lower(): text for name, text in self.headers.items()},
+            self.rfile.read(int(self.headers.get("Content-Length", 0))),
+            self.client_address[1],
+        )
+        self.server.requests.append(request)
+        response = self.server.intercept(request) or self.server.answer(request)
+        self.send_response_only(response.status)
+        for name, text in {"Content-Length": str(len(response.body)), **response.headers}.items():
+            self.send_header(name, text)
+        self.end_headers()
+        self.wfile.write(response.body)
+
+    do_GET = do_PUT = do_POST = do_DELETE = respond
