@@ -81,6 +81,10 @@ let moduleRules: [ModuleRule] = [
             "DMQClient", "ClusterTools", "CSQLite",
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule(
+        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+    ModuleRule(
+        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -91,15 +95,17 @@ let moduleRules: [ModuleRule] = [
             "ClusterMetadata", "ClusterRules",
             "RaftConsensus",
         ]),
-    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Queues", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
     ModuleRule(
         "Broker", level: 5,
         [
             "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+            "ObjectStore", "RemoteLog",
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing",
+            "ClusterRules", "Balancing", "Mirror", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -177,6 +183,9 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
             "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds", "ClusterRules",
         ], system: testing),
+    ModuleRule(
+        "RemoteLogTests", level: testLevel,
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"], system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
@@ -201,7 +210,7 @@ let moduleRules: [ModuleRule] = [
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,
-        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"],
+        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"],
         system: testing),
     ModuleRule(
         "BrokerTests", level: testLevel,
@@ -216,6 +225,7 @@ let moduleRules: [ModuleRule] = [
         "ClusterTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+            "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
             "SimulationKit", "CStableHashing", "SimulationSeeds",
         ], system: testing),
@@ -229,6 +239,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+            "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
         ],

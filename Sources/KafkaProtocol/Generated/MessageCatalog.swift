@@ -98,6 +98,10 @@ public enum MessageCatalog {
         CoordinateRequest.self,
         BalanceRequest.self,
         ReportLoadRequest.self,
+        CommitRemoteLogRequest.self,
+        ManageMirrorRequest.self,
+        UpdateMirrorRequest.self,
+        MirrorProgressRequest.self,
     ]
 
     /// By API key.
@@ -195,6 +199,10 @@ public enum MessageCatalog {
         CoordinateResponse.self,
         BalanceResponse.self,
         ReportLoadResponse.self,
+        CommitRemoteLogResponse.self,
+        ManageMirrorResponse.self,
+        UpdateMirrorResponse.self,
+        MirrorProgressResponse.self,
     ]
 
     /// By name.
