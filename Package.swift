@@ -72,6 +72,7 @@ let fuzzerDependencies: [Target.Dependency] = [
     "RemoteLog",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
+    "ObjectStore",
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own; tools/fuzz
@@ -220,6 +221,7 @@ let package = Package(
             [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
                 "ClusterTools",
+                "Settings", "ObjectStore", "RemoteLog",
             ]),
         library(
             "ClusterExport",
@@ -252,6 +254,7 @@ let package = Package(
                 "Security", "DMQClient", "Broker",
                 "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
                 "ClusterExport",
+                "ObjectStore",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
@@ -259,6 +262,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
                 "KafkaProtocol", "ClusterMetadata",
+                "ObjectStore", "RemoteLog",
             ]),
         executable(
             "dmq-bench",
@@ -267,6 +271,7 @@ let package = Package(
                 "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
+                "ObjectStore", "RemoteLog",
             ]),
         .target(
             name: "CBaseline", dependencies: ["CShims"], path: "Benchmarks/CBaseline",
@@ -294,6 +299,7 @@ let package = Package(
             "ReplicationTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "Replication", "SimulationKit"]),
         tests("RaftConsensusTests", ["Base", "RaftConsensus", "SimulationSeeds"], exclude: ["Scenarios"]),
+        tests("ObjectStoreTests", ["Base", "SystemIO", "ObjectStore", "SimulationKit"]),
         tests("SecurityTests", ["Base", "TextFormats", "SystemIO", "Security"]),
         tests("KafkaProtocolTests", ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"]),
         tests(
@@ -317,7 +323,10 @@ let package = Package(
             ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests",
-            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"]),
+            [
+                "Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues",
+                "SimulationSeeds",
+            ]),
         tests(
             "BrokerTests",
             [

@@ -41,7 +41,7 @@ class Site:
         self.dmq("restore", backup, "-t", "events", *options)
         command = ["kcat", "-Cqe", "-b", self.address, "-t", "events", "-f", "%k", "-X", "fetch.wait.max.ms=10"]
         keys = subprocess.check_output(command, text=True, timeout=120)
-        self.dmq("topic", "delete", "events", "--yes")
+        self.dmq("topic", "delete", "events")
         return keys
 
 
@@ -62,7 +62,7 @@ def test_pruning_removes_only_what_is_deleted_and_old(system, mock_store, place)
     source.write("events", "cde")
     source.dmq("backup", backup)
     source.trim("events", 3)
-    source.dmq("topic", "delete", "gone", "--yes")
+    source.dmq("topic", "delete", "gone")
     assert "2 records pruned" in source.dmq("backup", backup, "--prune", "1d")
     assert stored_records() == 5
     assert target.restored(backup, "--all-records") == "cde"
@@ -77,7 +77,7 @@ def test_pruning_removes_only_what_is_deleted_and_old(system, mock_store, place)
     source.dmq("backup", backup)
     assert "no damage" in target.dmq("restore", backup, "--check")
 
-    source.dmq("topic", "delete", "events", "--yes")
+    source.dmq("topic", "delete", "events")
     source.dmq("topic", "create", "events")
     earlier = source.dmq("backup", backup, "--prune", "0", status=1).split("'dmq restore ")[1].split("'")[0]
     assert target.restored(earlier) == "f"

@@ -127,7 +127,9 @@ struct ClusterExamination {
         let responses = others.answers.map { ($0.broker, $0.response) } + [(own.nodeID, response)]
         let directories = responses.sorted { $0.0 < $1.0 }.flatMap { broker, response in
             response.results.map {
-                Directory(broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0, storeFailure: RemoteStorageReport(response.unknownTaggedFields)?.failure)
+                Directory(
+                    broker: broker, result: $0, reserveByteCount: reserves[broker] ?? 0,
+                    storeFailure: RemoteStorageReport(response.unknownTaggedFields)?.failure)
             }
         }
         return (directories, others.missing)

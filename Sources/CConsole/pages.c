@@ -39,6 +39,9 @@ static const unsigned char decoders_js[] = {
 static const unsigned char overview_js[] = {
 #embed "Pages/overview.js"
 };
+static const unsigned char tiers_js[] = {
+#embed "Pages/tiers.js"
+};
 static const unsigned char topics_js[] = {
 #embed "Pages/topics.js"
 };
@@ -106,6 +109,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("protobuf.js", protobuf_js),
     PAGE("decoders.js", decoders_js),
     PAGE("overview.js", overview_js),
+    PAGE("tiers.js", tiers_js),
     PAGE("topics.js", topics_js),
     PAGE("records.js", records_js),
     PAGE("groups.js", groups_js),

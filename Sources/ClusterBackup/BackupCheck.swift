@@ -17,7 +17,10 @@ public struct BackupCheck: Sendable {
     ///   - selection: names and patterns of topics; empty for all.
     ///   - store: the endpoint and the credentials, if `path` is the URL of a bucket.
     ///   - observer: gets a warning for each damaged partition.
-    public init(_ path: String, topics selection: [String] = [], store: SettingValues = SettingValues(), _ observer: CopyObserver) throws {
+    public init(
+        _ path: String, topics selection: [String] = [], store: SettingValues = SettingValues(),
+        _ observer: CopyObserver
+    ) throws {
         let folder = try BackupFolder(reading: path, store, warn: observer.warn)
         guard let content = try folder.read() else {
             throw CommandFailure("there is no backup in \(folder.path)")

@@ -49,7 +49,8 @@ final class BackupFolder {
         let given = Self.path(of: location)
         let isBucket = ObjectStores.isURL(given)
         let isFile =
-            try isBucket ? given.hasSuffix(".json") : PosixFileSystem().attributes(of: given)?.kind == .regular
+            try isBucket
+            ? given.hasSuffix(".json") : PosixFileSystem().attributes(of: given)?.kind == .regular
         path = isFile ? Self.split(given).parent : given
         contentName = isFile ? Self.split(given).name : Self.contentName
         if isBucket {
@@ -75,7 +76,9 @@ final class BackupFolder {
     func read() throws -> BackupContent? { try read(contentName) }
 
     private func read(_ name: String) throws -> BackupContent? {
-        guard let bytes = try files.read(name, maximumByteCount: Self.maximumContentByteCount) else { return nil }
+        guard let bytes = try files.read(name, maximumByteCount: Self.maximumContentByteCount) else {
+            return nil
+        }
         let contentPath = "\(path)/\(name)"
         let lines = bytes.split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
         guard lines.count == 2, let head = JSONValue(parsing: Array(lines[0])),
@@ -134,7 +137,9 @@ final class BackupFolder {
     /// The producer ID with which release ac8e421 began to restore the backup to a cluster.
     func producerID(cluster: String) throws -> ProducerID? {
         let name = "restore-\(cluster).json"
-        guard let bytes = try files.read(name, maximumByteCount: Self.maximumRestoreFileByteCount) else { return nil }
+        guard let bytes = try files.read(name, maximumByteCount: Self.maximumRestoreFileByteCount) else {
+            return nil
+        }
         guard let id = JSONValue(parsing: bytes)?["producerID"]?.integer, id >= 0 else {
             throw CommandFailure("\(path)/\(name) is damaged; delete it")
         }
@@ -164,6 +169,7 @@ final class BackupFolder {
     func tidy(_ content: BackupContent) throws {
         var topics = content.topics
         for name in try earlierNames() { topics += try read(name)?.topics ?? [] }
-        try files.removeRecords(except: topics.flatMap { topic in topic.partitions.map { RecordFile(topic, $0) } })
+        try files.removeRecords(
+            except: topics.flatMap { topic in topic.partitions.map { RecordFile(topic, $0) } })
     }
 }

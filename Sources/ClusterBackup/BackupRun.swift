@@ -39,7 +39,8 @@ public final class BackupRun {
     ///   - selection: names and patterns of topics; empty for all, or for those of the earlier backup.
     ///   - store: the endpoint and the credentials, if `path` is the URL of a bucket.
     public init(
-        to path: String, topics selection: [String] = [], store: SettingValues = SettingValues(), _ client: Client, _ observer: CopyObserver
+        to path: String, topics selection: [String] = [], store: SettingValues = SettingValues(),
+        _ client: Client, _ observer: CopyObserver
     ) async throws {
         self.client = client
         self.observer = observer
@@ -69,7 +70,9 @@ public final class BackupRun {
     /// - Parameter isStopRequested: asked between fetches. If it returns true, the copied records are synced
     ///   and the call throws.
     /// - Parameter pruningAge: a complete run removes what the cluster has deleted, if it is this old.
-    public func run(pruningAge: Duration? = nil, isStopRequested: () -> Bool = { false }) async throws -> CopySummary {
+    public func run(pruningAge: Duration? = nil, isStopRequested: () -> Bool = { false }) async throws
+        -> CopySummary
+    {
         content.completed = nil
         try folder.write(content)
         var progress = CopyProgress(records: 0, observer)

@@ -28,7 +28,8 @@ final class BucketFiles: BackupFiles {
             let keys = try store.list(prefix: "", continuation: nil).objects.map(\.key)
             guard keys.allSatisfy({ $0.hasPrefix(BucketLock.prefix) || $0.hasPrefix("checks/") }) else {
                 throw CommandFailure(
-                    "\(store.url) has other objects; choose an unused prefix, such as \(store.url)/backups/daily")
+                    "\(store.url) has other objects; choose an unused prefix, such as \(store.url)/backups/daily"
+                )
             }
         }
         self.store = store
@@ -89,7 +90,8 @@ final class BucketFiles: BackupFiles {
             let gap = byEnd.keys.max() ?? file.valid.lowerBound
             throw CommandFailure("\(store.url)/\(file.name) is damaged: the piece at byte \(gap) is missing")
         }
-        return ObjectReader(store, chain.reversed().map { .init(key: Self.key(file.name, $0), positions: $0) })
+        return ObjectReader(
+            store, chain.reversed().map { .init(key: Self.key(file.name, $0), positions: $0) })
     }
 
     func writer(of file: RecordFile) throws -> any RecordWriter {

@@ -75,7 +75,9 @@ final class LocalFiles: BackupFiles {
     func read(_ name: String, maximumByteCount: Int) throws -> [UInt8]? {
         let file = "\(path)/\(name)"
         guard let byteCount = try files.attributes(of: file)?.byteCount else { return nil }
-        if byteCount > maximumByteCount { throw CommandFailure("\(file) is damaged: it has \(byteCount) bytes") }
+        if byteCount > maximumByteCount {
+            throw CommandFailure("\(file) is damaged: it has \(byteCount) bytes")
+        }
         return try WholeFile.read(file, maximumByteCount: maximumByteCount)
     }
 

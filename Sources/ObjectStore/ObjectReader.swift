@@ -43,7 +43,8 @@ public final class ObjectReader {
             }
             let first = Int(position - windowPositions.lowerBound)
             let count = min(target.byteCount - filled, windowPositions.count - first)
-            target.buffer.copy(BufferSlice(window, first..<first + count), to: target.range.lowerBound + filled)
+            target.buffer.copy(
+                BufferSlice(window, first..<first + count), to: target.range.lowerBound + filled)
             filled += count
         }
         return filled

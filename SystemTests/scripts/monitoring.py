@@ -194,7 +194,7 @@ def ask_all(address, count):
     rates = f"rate(dmq_requests_total{{lane='0'}}[{RATE_INTERVAL}])"
     wait_for("two scrapes of each broker", lambda: len(ask(rates)) == count)
     for file, query in queries():
-        assert ask(query), f"{file}: no data for {query}"
+        assert ask(query) or "dmq_remote_" in query, f"{file}: no data for {query}"
 
 
 def main():

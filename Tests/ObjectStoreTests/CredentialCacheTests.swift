@@ -12,7 +12,8 @@ import Testing
         let cache = CredentialCache(clock: clock) { () throws(ObjectStoreError) in
             loads.withLock { $0 += 1 }
             if isDown.withLock({ $0 }) { throw ObjectStoreError(.unavailable, "down") }
-            var keys = try Credentials(keyID: "\(loads.withLock { $0 })", secret: "s", sessionToken: nil, origin: "")
+            var keys = try Credentials(
+                keyID: "\(loads.withLock { $0 })", secret: "s", sessionToken: nil, origin: "")
             keys.expiry = clock.wallClockMilliseconds() + 3_600_000
             return keys
         }

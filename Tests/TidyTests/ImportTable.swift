@@ -73,6 +73,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
             "ClusterTools",
+            "Settings", "ObjectStore", "RemoteLog",
         ]),
     ModuleRule(
         "ClusterExport", level: 6,
@@ -121,6 +122,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "DMQClient", "Broker",
             "AdminHTTP",
             "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
+            "ObjectStore",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),
@@ -140,6 +142,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
             "KafkaProtocol", "ClusterMetadata",
+            "ObjectStore", "RemoteLog",
         ],
         system: ["Synchronization"]),
     ModuleRule(
@@ -149,6 +152,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "KafkaProtocol",
             "ClusterMetadata",
             "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
+            "ObjectStore", "RemoteLog",
         ],
         system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),
@@ -169,6 +173,9 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "SecurityTests", level: testLevel, ["Base", "TextFormats", "SystemIO", "Security"], system: testing),
+    ModuleRule(
+        "ObjectStoreTests", level: testLevel, ["Base", "SystemIO", "ObjectStore", "SimulationKit"],
+        system: testing),
     ModuleRule("SettingsTests", level: testLevel, ["Base", "Settings", "LogStorage"], system: testing),
     ModuleRule(
         "ReplicationTests", level: testLevel,
@@ -242,6 +249,7 @@ let moduleRules: [ModuleRule] = [
             "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
+            "ObjectStore",
         ],
         system: testing),
     ModuleRule(

@@ -38,7 +38,9 @@ enum TierEndpoints {
         let topic = try TopicEndpoints.describe(call.text("topic"), call)
         let name = topic.name ?? ""
         let requests: [Int32: DescribeLogDirsRequest] = Dictionary(grouping: topic.partitions, by: \.leaderID)
-            .mapValues { DescribeLogDirsRequest(topics: [.init(topic: name, partitions: $0.map(\.partitionIndex))]) }
+            .mapValues {
+                DescribeLogDirsRequest(topics: [.init(topic: name, partitions: $0.map(\.partitionIndex))])
+            }
         // This node checks the caller's permission, also if it leads nothing.
         let node = try call.node().configuration.nodeID
         let own = try call.ask(requests[node] ?? DescribeLogDirsRequest(topics: []), version: 4)
@@ -46,7 +48,8 @@ enum TierEndpoints {
         var responses: [Int32: DescribeLogDirsResponse] = requests[node] == nil ? [:] : [node: own]
         let others = try call.askOthers(version: 4) { requests[$0] }
         for (broker, response) in others.answers { responses[broker] = response }
-        let partitions: [Partition] = responses.values.flatMap(\.results).flatMap(\.topics).flatMap(\.partitions)
+        let partitions: [Partition] = responses.values.flatMap(\.results).flatMap(\.topics).flatMap(
+            \.partitions)
         return HTTPAnswer.json { json in
             json.array("tiers") { json in
                 for partition in partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {

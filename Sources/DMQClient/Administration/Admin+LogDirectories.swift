@@ -65,7 +65,10 @@ extension Admin {
 }
 
 extension LogDirectoryDescription {
-    init(_ result: DescribeLogDirsResponse.DescribeLogDirsResult, broker: Int32, store: RemoteStorageReport? = nil) {
+    init(
+        _ result: DescribeLogDirsResponse.DescribeLogDirsResult, broker: Int32,
+        store: RemoteStorageReport? = nil
+    ) {
         remoteStorage = store.map(RemoteStorageDescription.init)
         self.broker = broker
         path = result.logDir
@@ -80,7 +83,7 @@ extension LogDirectoryDescription {
                 Replica(
                     partition: TopicPartition(topic: topic.name, partition: $0.partitionIndex),
                     byteCount: $0.partitionSize, offsetLag: $0.offsetLag, isFuture: $0.isFutureKey,
- remote: RemoteLogReport($0.unknownTaggedFields).map(RemoteLogDescription.init))
+                    remote: RemoteLogReport($0.unknownTaggedFields).map(RemoteLogDescription.init))
             }
         }.sorted {
             ($0.partition.topic, $0.partition.partition) < ($1.partition.topic, $1.partition.partition)

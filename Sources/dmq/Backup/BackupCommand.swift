@@ -12,7 +12,9 @@ enum BackupCommand {
             let path = command.arguments[0]
             let line = ProgressLine()
             defer { line.erase() }
-            let backup = try await BackupRun(to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client, line.observer)
+            let backup = try await BackupRun(
+                to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client,
+                line.observer)
             let stop = try StopRequest {}
             defer { stop.end() }
             let age = command.has("prune") ? command.duration("prune") : nil
@@ -38,7 +40,8 @@ enum BackupCommand {
         name: "backup",
         summary: "Copies topics, settings and group offsets of a running cluster into a folder or bucket.",
         options: ClientOptions.all + StoreArguments.all + [topicOption, pruneOption],
-        arguments: CommandArguments("FOLDER", count: 1...1, "the backup, also s3://BUCKET/PREFIX; a later run adds new records to it"),
+        arguments: CommandArguments(
+            "FOLDER", count: 1...1, "the backup, also s3://BUCKET/PREFIX; a later run adds new records to it"),
         examples: [
             CommandExample("dmq backup /backup/dmq", "copies everything; run again, it copies what is new"),
             CommandExample("dmq backup /backup/events -t 'events-*'", "only some topics"),

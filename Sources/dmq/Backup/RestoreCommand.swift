@@ -33,7 +33,9 @@ enum RestoreCommand {
     /// - Returns: the exit status, 1 if something is damaged.
     private static func check(_ command: ParsedCommand) throws -> Int32 {
         let line = ProgressLine()
-        let check = try BackupCheck(command.arguments[0], topics: command.texts("topic"), store: StoreArguments.settings(command), line.observer)
+        let check = try BackupCheck(
+            command.arguments[0], topics: command.texts("topic"), store: StoreArguments.settings(command),
+            line.observer)
         line.erase()
         let faultCount = check.damagedPartitionCount
         let time = check.completed.flatMap { CalendarTime.text(ofMilliseconds: $0) }

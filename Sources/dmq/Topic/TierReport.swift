@@ -32,7 +32,9 @@ final class TierReport {
         }
     }
 
-    private func leader(of partition: PartitionDescription, _ topic: String) -> LogDirectoryDescription.Replica? {
+    private func leader(of partition: PartitionDescription, _ topic: String) -> LogDirectoryDescription
+        .Replica?
+    {
         let place = TopicPartition(topic: topic, partition: partition.partition)
         return replicas[Place(broker: partition.leader, partition: place)]
     }
@@ -45,7 +47,9 @@ final class TierReport {
     func write(_ topic: TopicDescription, to json: inout JSONText) {
         json.array("tiers") { json in
             for partition in topic.partitions {
-                guard let local = leader(of: partition, topic.name), let remote = local.remote else { continue }
+                guard let local = leader(of: partition, topic.name), let remote = local.remote else {
+                    continue
+                }
                 json.object { json in
                     json.field("partition", partition.partition)
                     json.field("localBytes", local.byteCount)
@@ -81,7 +85,8 @@ final class TierReport {
             let age = DurationText.format(nanoseconds: .nanoseconds(milliseconds: remote.lagMilliseconds))
             table.append([
                 "\(partition.partition)", ByteCountText.format(local.byteCount),
-                ByteCountText.format(remote.byteCount), "\(remote.segmentCount)", "\(remote.localStartOffset)",
+                ByteCountText.format(remote.byteCount), "\(remote.segmentCount)",
+                "\(remote.localStartOffset)",
                 "\(remote.endOffset)",
                 remote.lagByteCount == 0 ? "none" : "\(ByteCountText.format(remote.lagByteCount)), \(age)",
             ])

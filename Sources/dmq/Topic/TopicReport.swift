@@ -102,7 +102,8 @@ struct TopicReport {
     }
 
     private func json(
-        _ topic: TopicDescription, _ settings: [ConfigEntry], _ ends: Ends?, _ states: [ReplicaState], isTiered: Bool
+        _ topic: TopicDescription, _ settings: [ConfigEntry], _ ends: Ends?, _ states: [ReplicaState],
+        isTiered: Bool
     ) throws {
         try output.json { json in
             json.field("topic", topic.name)
