@@ -25,6 +25,14 @@ def test_every_page_of_two_brokers_is_shown_and_a_partition_is_moved(system):
     system.scenario("console_pages.py", attempts=LIBRDKAFKA_ATTEMPTS)
 
 
+@pytest.mark.release
+def test_the_tiers_of_a_topic_and_a_failing_store_are_shown(system):
+    store = system.new_path("store")
+    store.mkdir()
+    settings = {"dmq.remote.storage.url": f"file://{store}", "remote.log.manager.task.interval.ms": "200"}
+    system.script("console_tiers.py", system.broker(settings).address, store, system.folder)
+
+
 @pytest.mark.seconds(15)
 def test_users_acls_quotas_and_transactions_are_managed_by_keyboard_behind_a_proxy(system):
     users = {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "super.users": "User:admin"}
