@@ -241,27 +241,12 @@ public final class RestoreRun {
 
     /// Commits the translated offsets of groups. Offsets that a group has already stay.
     private func restoreCommits() async throws {
-        for (group, commits) in NameDictionary(grouping: content.commits, by: \.group).sorted(by: {
-            $0.key < $1.key
-        }) {
-            let admin = Admin(sharingTimeoutOf: client)
-            let present = try await admin.groupOffsets(of: group)
-            var offsets: [TopicPartition: GroupOffset] = [:]
-            for commit in commits where present[commit.partition] == nil {
-                guard let offset = translated[commit.partition]?[commit.offset] else { continue }
-                offsets[commit.partition] = GroupOffset(offset: offset, metadata: commit.metadata)
-            }
-            if offsets.isEmpty { continue }
-            do {
-                for (partition, result) in try await admin.setGroupOffsets(of: group, offsets) {
-                    if case .failure(let error) = result {
-                        complain("group \(group), \(partition): \(error)")
-                    }
-                }
-            } catch {
-                complain("group \(group): \(error)")
-            }
+        let commits = content.commits.compactMap { commit -> BackupContent.Commit? in
+            guard let offset = translated[commit.partition]?[commit.offset] else { return nil }
+            return .init(
+                group: commit.group, partition: commit.partition, offset: offset, metadata: commit.metadata)
         }
+        try await RestoreTarget.addCommits(commits, client, complain: complain)
     }
 
     /// Adds quotas, permissions and settings for all brokers that the cluster does not have.

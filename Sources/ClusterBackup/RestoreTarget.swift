@@ -1,5 +1,7 @@
+import Base
 internal import ClusterTools
 internal import DMQClient
+import RecordFormat
 
 /// What a restore needs to know of the cluster that it writes to. It is read once, at the start.
 struct RestoreTarget {
@@ -26,5 +28,47 @@ struct RestoreTarget {
         brokerCount = online.count
         timestampLimits = hasLimits ? limits : ["message.timestamp.difference.max.ms"]
         minimumInSyncReplicas = known.first { $0.name == Self.minimumSetting }?.value
+    }
+
+    /// Creates a topic, with fewer replicas if the cluster has too few brokers.
+    func createTopic(
+        _ name: String, partitionCount: Int32, replicationFactor: Int?,
+        settings: [(name: String, value: String)],
+        _ admin: Admin, warn: (String) -> Void
+    ) async throws {
+        let factor = replicationFactor.map { Int16(min($0, brokerCount)) }
+        let new = NewTopic(name, partitions: partitionCount, replicationFactor: factor, settings: settings)
+        for result in try await admin.createTopics([new]).values { _ = try result.get() }
+        if let wanted = replicationFactor, brokerCount < wanted {
+            warn(
+                "\(name) gets \(counted(brokerCount, "replica")) instead of \(wanted), because the cluster "
+                    + "has no more brokers; 'dmq topic alter --replicas' adds replicas later")
+        }
+    }
+
+    /// Commits offsets, except where a group has one already.
+    static func addCommits(_ all: [BackupContent.Commit], _ client: Client, complain: (String) -> Void)
+        async throws
+    {
+        for (group, commits) in NameDictionary(grouping: all, by: \.group).sorted(by: {
+            $0.key < $1.key
+        }) {
+            let admin = Admin(sharingTimeoutOf: client)
+            let present = try await admin.groupOffsets(of: group)
+            var offsets: [TopicPartition: GroupOffset] = [:]
+            for commit in commits where present[commit.partition] == nil {
+                offsets[commit.partition] = GroupOffset(offset: commit.offset, metadata: commit.metadata)
+            }
+            if offsets.isEmpty { continue }
+            do {
+                for (partition, result) in try await admin.setGroupOffsets(of: group, offsets) {
+                    if case .failure(let error) = result {
+                        complain("group \(group), \(partition): \(error)")
+                    }
+                }
+            } catch {
+                complain("group \(group): \(error)")
+            }
+        }
     }
 }

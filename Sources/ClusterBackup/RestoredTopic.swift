@@ -46,17 +46,9 @@ struct RestoredTopic {
     func prepare(_ ends: [Offset]?, _ target: RestoreTarget, warn: (String) -> Void) async throws -> State {
         let temporary = Self.temporarySettings(target.timestampLimits)
         guard let ends else {
-            let factor = topic.replicationFactor.map { Int16(min($0, target.brokerCount)) }
-            let new = NewTopic(
-                topic.name, partitions: Int32(topic.partitions.count), replicationFactor: factor,
-                settings: temporary)
-            for result in try await admin.createTopics([new]).values { _ = try result.get() }
-            if let factor, let wanted = topic.replicationFactor, Int(factor) < wanted {
-                warn(
-                    "\(topic.name) gets \(counted(Int(factor), "replica")) instead of "
-                        + "\(wanted), because the cluster has no more brokers; "
-                        + "'dmq topic alter --replicas' adds replicas later")
-            }
+            try await target.createTopic(
+                topic.name, partitionCount: Int32(topic.partitions.count),
+                replicationFactor: topic.replicationFactor, settings: temporary, admin, warn: warn)
             return .open
         }
         guard ends.count == topic.partitions.count else {

@@ -53,6 +53,13 @@ final class BatchFileCheck {
         _ progress: inout DumpProgress, _ follower: Follower = { (_, _, _) throws(DumpFailure) in }
     ) throws(DumpFailure) -> SegmentReader {
         let reader = try DumpFailure.reading { () throws(IOError) in try SegmentReader(path, fileSystem) }
+        try run(reader, &progress, follower)
+        return reader
+    }
+
+    func run(_ reader: SegmentReader, _ progress: inout DumpProgress, _ follower: Follower)
+        throws(DumpFailure)
+    {
         counts.fileCount += 1
         var scan = LogScan(reader, extent)
         while true {
@@ -69,7 +76,7 @@ final class BatchFileCheck {
                 damaged.add(position..<position + byteCount)
                 try report(event)
             case .allocatedAhead: try report(event)
-            case .end: return reader
+            case .end: return
             }
         }
     }

@@ -10,7 +10,8 @@ enum DumpCommand {
         options: options,
         arguments: CommandArguments(
             "PATH", count: 1...1_000_000,
-            "log directories, partitions' directories, or files of them, also .deleted, .cleaned or .swap"
+            "log directories, partitions' directories, or files of them, also .deleted, .cleaned or .swap; "
+                + "or the URL of tiered storage, or of a segment in it"
         ),
         examples: [
             CommandExample("dmq-dump-log /var/lib/dmq/events-0", "batches, index entries, producers, epochs"),
@@ -24,6 +25,7 @@ enum DumpCommand {
                 "dmq-dump-log --verify /var/lib/dmq", "checks every file, every batch, every record"),
             CommandExample(
                 "dmq-dump-log /var/lib/dmq/dmq-journal-0", "a journal's frames, entries and batches"),
+            CommandExample("dmq-dump-log s3://logs/main --topic events --partition 0", "remote segments"),
         ],
         notes: [
             "Positions are bytes from the beginning of a file; times are milliseconds since 1970, UTC.",
@@ -58,6 +60,13 @@ enum DumpCommand {
         CommandOption("max-bytes", .byteCount, summary: "stop after so many bytes of each log file"),
         CommandOption(
             "max-batches", .integer(1...Int.max), summary: "stop after so many batches of each log file"),
+        CommandOption("topic", .text, placeholder: "TOPIC", summary: "only this topic of a bucket"),
+        CommandOption("partition", .integer(0...Int(Int32.max)), summary: "only this partition of a bucket"),
+        CommandOption(
+            "store", .text, placeholder: "KEY=VALUE", repeats: true,
+            summary: "a setting dmq.remote.storage.KEY for the bucket"),
+        CommandOption(
+            "store-config", .text, placeholder: "FILE", summary: "a broker's settings, which have those"),
         CommandOption("no-progress", .flag, summary: "show no progress on the terminal"),
     ]
 

@@ -80,6 +80,7 @@ struct SegmentFiles {
 enum DumpItem {
     case segment(SegmentFiles)
     case file(path: String, kind: DumpFileKind)
+    case remote(RemoteDump)
 }
 
 /// Finds what the arguments name.

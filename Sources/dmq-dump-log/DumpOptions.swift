@@ -24,6 +24,11 @@ struct DumpOptions {
     var maximumBatchCount = Int.max
     var showsProgress = true
     var decodesInternalTopics = true
+    /// These four apply to the URLs of stores.
+    var topic: String?
+    var partition: Int32?
+    var storeFile: String?
+    var storeSettings: [String] = []
 
     init() {}
 
@@ -35,6 +40,10 @@ struct DumpOptions {
         writesJSON = command.flag("json")
         showsProgress = !command.flag("no-progress")
         decodesInternalTopics = !command.flag("raw")
+        topic = command.textIfGiven("topic")
+        partition = command.integerIfGiven("partition").map { Int32($0) }
+        storeFile = command.textIfGiven("store-config")
+        storeSettings = command.texts("store")
         let both = command.textIfGiven("format")
         keyFormat = Self.format(command.textIfGiven("key-format") ?? both)
         valueFormat = Self.format(command.textIfGiven("value-format") ?? both)

@@ -1,6 +1,8 @@
 import Base
 import LogStorage
+internal import ObjectStore
 import RecordFormat
+internal import RemoteLog
 import SystemIO
 
 /// Looks into everything that the arguments name, one thing after the other.
@@ -17,7 +19,7 @@ struct DumpRun {
 
     /// Throws only when the output cannot be written.
     func run() throws(IOError) {
-        let items = seekable(DumpFiles.items(options.paths, fileSystem, output))
+        let items = seekable(options.paths.flatMap(findItems))
         var progress = DumpProgress(
             isWanted: options.showsProgress && (options.verifies || !StandardStream.output.isTerminal),
             total: items.reduce(0) { $0 + byteCount($1) })
@@ -35,6 +37,16 @@ struct DumpRun {
         progress.end()
         if options.verifies { try summarise(counts, itemCount: items.count) }
         try output.flush()
+    }
+
+    private func findItems(at path: String) -> [DumpItem] {
+        guard ObjectStores.isURL(path) else { return DumpFiles.items([path], fileSystem, output) }
+        do {
+            return try RemoteDump.all(at: path, options).map { .remote($0) }
+        } catch {
+            output.unreadable("\(error)")
+            return []
+        }
     }
 
     private func look(
@@ -62,6 +74,7 @@ struct DumpRun {
                 let dump = LogDump(options, fileSystem, output, reportsDamage: !options.verifies)
                 try dump.show(path, extent: extent, indexes: nil, &progress)
             }
+        case .remote(let dump): try dump.run(options, fileSystem, output, counts, &progress)
         case .file(let path, .journal):
             var dump = JournalDump(path, options, fileSystem, output)
             try dump.run(counts)
@@ -87,6 +100,7 @@ struct DumpRun {
         case .segment(let segment):
             return (try? fileSystem.attributes(of: segment.path(.log))?.byteCount) ?? 0
         case .file(let path, .metadataSnapshot): return (try? fileSystem.attributes(of: path)?.byteCount) ?? 0
+        case .remote(let dump): return dump.segment.byteCount
         case .file: return 0
         }
     }
@@ -95,6 +109,7 @@ struct DumpRun {
     private func seekable(_ items: [DumpItem]) -> [DumpItem] {
         guard options.start != .beginning else { return items }
         return items.filter { item in
+            if case .remote(let dump) = item { return dump.reaches(options.start) }
             guard case .segment(let segment) = item, segment.asked.contains(.log) else { return false }
             if case .offset(let offset) = options.start, let next = segment.nextBaseOffset {
                 return next > offset

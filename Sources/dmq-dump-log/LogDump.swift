@@ -32,6 +32,13 @@ struct LogDump {
                 try LogSeek(indexes, reader, fileSystem).position(of: options.start)
             }
         }
+        try show(reader, extent, from: position, &progress)
+    }
+
+    func show(
+        _ reader: SegmentReader, _ extent: LogExtent, from position: Int64, _ progress: inout DumpProgress
+    ) throws(DumpFailure) {
+        let path = reader.path
         let topic = InternalTopic(logPath: path)
         var scan = LogScan(reader, extent, from: position)
         var shownBytes: Int64 = 0

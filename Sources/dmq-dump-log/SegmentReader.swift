@@ -8,17 +8,24 @@ final class SegmentReader {
     let path: String
     /// Size of the file when it was opened; what is appended meanwhile is not looked at.
     let byteCount: Int64
-    private let file: any File
+    private let read: (BufferSlice, _ position: Int64) throws(IOError) -> Int
     private let window: IOBuffer
     private var windowStart: Int64 = 0
     private var windowEnd: Int64 = 0
     /// For batches larger than the window; grows.
     private var large: IOBuffer?
 
-    init(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {
+    convenience init(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {
+        let file = try fileSystem.open(path, .read)
+        self.init(path, byteCount: try file.byteCount()) { target, position throws(IOError) in
+            try file.read(into: target.buffer, target.range, at: position)
+        }
+    }
+
+    init(_ path: String, byteCount: Int64, read: @escaping (BufferSlice, Int64) throws(IOError) -> Int) {
         self.path = path
-        file = try fileSystem.open(path, .read)
-        byteCount = try file.byteCount()
+        self.byteCount = byteCount
+        self.read = read
         window = IOBuffer(byteCount: Int(min(Int64(Self.windowByteCount), max(byteCount, 1))))
     }
 
@@ -45,7 +52,7 @@ final class SegmentReader {
         let count = Int(max(0, min(Int64(window.byteCount), byteCount - position)))
         windowStart = position
         windowEnd = position
-        windowEnd += Int64(try file.read(into: window, 0..<count, at: position))
+        windowEnd += Int64(try read(BufferSlice(window, 0..<count), position))
     }
 
     /// The header at `position`, of which only the shape has been checked.
@@ -84,8 +91,8 @@ final class SegmentReader {
         }
         if large?.byteCount ?? 0 < header.byteCount { large = IOBuffer(byteCount: header.byteCount) }
         guard let large else { return nil }
-        let read = try file.read(into: large, 0..<header.byteCount, at: position)
-        return read == header.byteCount ? BufferSlice(large, 0..<read) : nil
+        let batch = BufferSlice(large, 0..<header.byteCount)
+        return try read(batch, position) == header.byteCount ? batch : nil
     }
 
     /// The position after the last byte that is not zero, at or after `position`; `position` when there is

@@ -52,7 +52,7 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
         guard let loaded else { return Sample() }
         // A broker trusts the batches that it has just written or read, and checks those that it finds.
         try loaded.restart()
-        let segments = try openSegments(in: loaded.path)
+        let segments = try loaded.openSegments()
         try evict(segments)
         var load = try options.traffic(
             .endToEnd, port: loaded.server.port,
@@ -84,16 +84,6 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
             byteCount += try loaded.fetchAll(until: deadline, latencies: &noLatencies).byteCount
             if dmq_nanoseconds() >= deadline { return byteCount }
             try evict(segments)
-        }
-    }
-
-    private func openSegments(in path: String) throws -> [any File] {
-        let fileSystem = directory.fileSystem
-        return try (0..<options.partitionCount).flatMap { partition in
-            let log = "\(path)/\(LoadedServer.topic)-\(partition)"
-            return try fileSystem.contents(ofDirectory: log)
-                .filter { $0.name.hasSuffix(".\(LogFileKind.log.rawValue)") }
-                .map { try fileSystem.open("\(log)/\($0.name)", .read) }
         }
     }
 

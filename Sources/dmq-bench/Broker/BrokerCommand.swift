@@ -6,7 +6,7 @@ import LogStorage
 enum BrokerCommand {
     enum Action: String, CommandAction {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling, keyed, backfill
+            ceiling, keyed, backfill, tiering
         case batchCost = "batch-cost"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
@@ -61,6 +61,9 @@ enum BrokerCommand {
             CommandDescription(
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
+                name: "tiering", summary: "Tiered storage beside plain transfers to and from the same store.",
+                notes: ["The store is a folder, unless --set gives dmq.remote.storage.url and its settings."]),
+            CommandDescription(
                 name: "all",
                 summary: "Runs the benchmarks from produce to replication, except requests, with targets."),
             CommandDescription(
@@ -91,7 +94,7 @@ enum BrokerCommand {
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
             .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,
-            .all:
+            .tiering, .all:
             try BrokerSuite(options).run(action)
         }
         return 0
@@ -147,6 +150,9 @@ enum BrokerCommand {
             CommandOption(
                 "groups", .integer(2...1_000_000), default: "10000",
                 summary: "groups: number of groups with one member"),
+            CommandOption(
+                "part", .choice(TieringPart.allCases.map(\.rawValue)), summary: "tiering: only this benchmark"
+            ),
             CommandOption(
                 "server", .text, placeholder: "PATH",
                 summary: "the dmq executable to measure [next to dmq-bench]"),

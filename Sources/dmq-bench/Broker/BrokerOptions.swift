@@ -36,6 +36,8 @@ struct BrokerOptions: Equatable {
     var server = BrokerOptions.neighbour
     /// Settings of the server, `key=value`.
     var settings: [String] = []
+    /// Nil for all.
+    var tieringPart: TieringPart?
     var keyed = KeyedOptions()
     var suite = SuiteOptions()
 
@@ -63,6 +65,7 @@ struct BrokerOptions: Equatable {
         reader.integer("groups", &groupCount)
         reader.duration("duration", &duration)
         reader.duration("warm-up", &warmUp)
+        tieringPart = command.textIfGiven("part").flatMap { TieringPart(rawValue: $0) }
         keyed = KeyedOptions(command)
         durability = AckDurability(rawValue: command.text("durability")) ?? .pageCache
         if let path = command.textIfGiven("server") { server = path }

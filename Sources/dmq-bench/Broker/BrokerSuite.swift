@@ -27,6 +27,9 @@ struct BrokerSuite {
         case .keyed: return keyed(options.keyed.points, targets: true)
         case .batchCost: return keyed(options.keyed.batchCostPoints, targets: false)
         case .backfill: return [{ BackfillBenchmark(options, $0) }]
+        case .tiering:
+            let parts = options.tieringPart.map { [$0] } ?? TieringPart.allCases
+            return parts.map { part in { part.benchmark(options, $0) } }
         case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
         case .requests, .ceiling: return []

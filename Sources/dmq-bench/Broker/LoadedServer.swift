@@ -1,4 +1,5 @@
 import CBaseline
+import LogStorage
 import RecordFormat
 import SystemIO
 
@@ -93,6 +94,16 @@ final class LoadedServer {
         }
         guard result == 0 else { throw failure("fetch") }
         return outcome
+    }
+
+    func openSegments() throws -> [any File] {
+        let fileSystem = directory.fileSystem
+        return try (0..<options.partitionCount).flatMap { partition in
+            let log = "\(path)/\(LoadedServer.topic)-\(partition)"
+            return try fileSystem.contents(ofDirectory: log)
+                .filter { $0.name.hasSuffix(".\(LogFileKind.log.rawValue)") }
+                .map { try fileSystem.open("\(log)/\($0.name)", .read) }
+        }
     }
 
     func failure(_ what: String) -> BenchmarkError {

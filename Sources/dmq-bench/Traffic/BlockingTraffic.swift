@@ -48,7 +48,7 @@ final class BlockingTraffic: @unchecked Sendable {
     }
 
     /// Runs `work` in a task and `meanwhile` here. Returns or throws only when both have ended.
-    private static func wait<Value: Sendable>(
+    static func wait<Value: Sendable>(
         for work: @escaping @Sendable () async throws -> Value, meanwhile: () throws -> Void = {}
     ) throws -> Value {
         let outcome = Locked<Result<Value, any Error>?>(nil)

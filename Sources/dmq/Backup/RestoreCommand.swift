@@ -5,10 +5,26 @@ import DMQClient
 import SystemIO
 internal import TextFormats
 
-/// `dmq restore`: writes a backup to a running cluster.
+/// `dmq restore`: writes a backup, or the topics in the bucket of tiered storage, to a running cluster.
 enum RestoreCommand {
     static let command = Subcommand(description: description) { command in
-        command.flag("check") ? try check(command) : try await restore(command)
+        guard let bucket = try TieredBucket(command.arguments[0], StoreArguments.settings(command)) else {
+            return command.flag("check") ? try check(command) : try await restore(command)
+        }
+        return command.flag("check")
+            ? try BucketCommand.verify(bucket, command) : try await restore(bucket, command)
+    }
+
+    private static func restore(_ bucket: TieredBucket, _ command: ParsedCommand) async throws -> Int32 {
+        try await ClientOptions.withOutput(command) { client, output in
+            let restore = BucketRestore(bucket, client, ProgressLine().observer)
+            try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
+            try BucketCommand.list(restore.partitions, asJSON: false, output)
+            try output.line(
+                "\(counted(restore.topicCount, "topic")) and \(counted(restore.groupCount, "group")) restored; "
+                    + "each partition ends with its last upload")
+            return restore.isClean
+        }
     }
 
     private static func restore(_ command: ParsedCommand) async throws -> Int32 {
@@ -52,23 +68,26 @@ enum RestoreCommand {
     private static let description = CommandDescription(
         name: "restore", summary: "Writes topics, settings and group offsets of a backup to a cluster.",
         options: ClientOptions.all + StoreArguments.all + [
-            BackupCommand.topicOption,
+            BackupCommand.topicOption, BucketCommand.archiveOption,
             CommandOption("check", .flag, summary: "only read the backup and verify its checksums"),
             CommandOption("incomplete", .flag, summary: "also restore a backup whose last run did not end"),
             CommandOption(
                 "all-records", .flag, summary: "also records that retention or trimming had deleted"),
         ],
         arguments: CommandArguments(
-            "FOLDER", count: 1...1, "written by dmq backup, or one of its earlier-*.json"),
+            "FOLDER", count: 1...1, "a backup, one of its earlier-*.json, or the URL of tiered storage"),
         examples: [
             CommandExample("dmq restore /backup/dmq -b new1:9092", "to the cluster of broker new1"),
             CommandExample("dmq restore /backup/dmq -t events", "one topic, with the offsets of its groups"),
             CommandExample("dmq restore /backup/dmq --check", "finds damaged files, without a cluster"),
+            CommandExample("dmq restore s3://logs/main", "takes over the tiered topics of a lost cluster"),
         ],
         notes: [
             "It creates missing topics and changes nothing that exists: topics with other records, "
                 + "committed offsets, quotas and settings of brokers stay as they are. Do not write to a "
                 + "topic while it is restored. An interrupted command continues when it is run again.",
-            "Restored records have new offsets. Groups continue with the same record as before.",
+            "Records of a backup get new offsets. Groups continue with the same record as before.",
+            "Records in tiered storage keep their offsets. The cluster takes their objects over, and one that "
+                + "still uses them cannot upload any more: rehearse with a copy of the bucket.",
         ])
 }

@@ -1,0 +1,123 @@
+import Base
+internal import ObjectStore
+import RecordFormat
+internal import RemoteLog
+import SystemIO
+
+/// Verifies that a bucket has all that a restore and its consumers need. It needs no cluster and writes
+/// nothing, and a cluster may use the bucket meanwhile.
+public struct BucketVerification {
+    public private(set) var partitions: [TieredPartition] = []
+    public private(set) var segmentCount = 0
+    public private(set) var faultCount = 0
+    /// Segments in no manifest: uploads under way, and leftovers that the leader will delete.
+    public private(set) var unlistedCount = 0
+
+    private let bucket: TieredBucket
+    private let readsRecords: Bool
+    private let observer: CopyObserver
+
+    /// Segments that are read at a time.
+    private static let threadCount = 8
+
+    /// - Parameters:
+    ///   - readsRecords: false compares only names and sizes.
+    ///   - observer: gets a warning for each fault.
+    /// - Throws: if the store fails, which says nothing about its objects.
+    public init(
+        _ bucket: TieredBucket, archive name: String?, topics: [String], readsRecords: Bool,
+        _ observer: CopyObserver
+    ) throws {
+        self.bucket = bucket
+        self.readsRecords = readsRecords
+        self.observer = observer
+        let archive = try bucket.archive(named: name, topics: topics, warn: observer.warn)
+        do { _ = try bucket.reader.groupOffsets(archive: archive.archive) } catch {
+            try report(error, in: "groups")
+        }
+        var logs: [(place: TopicPartition, keys: PartitionKeys, manifest: RemoteManifest)] = []
+        for topic in archive.topics {
+            for keys in topic.partitionKeys {
+                let place = TopicPartition(topic: topic.name, partition: keys.partition)
+                do throws(ObjectStoreError) {
+                    logs.append((place, keys, try manifest(of: keys)))
+                } catch {
+                    try report(error, in: "\(place)")
+                }
+            }
+        }
+        partitions = logs.map { TieredPartition($0.place, $0.manifest) }
+        segmentCount = logs.reduce(0) { $0 + $1.manifest.count }
+        var progress = CopyProgress(records: Int64(segmentCount), observer)
+        for log in logs { try verify(log.place, log.keys, log.manifest, &progress) }
+    }
+
+    private mutating func report(_ error: ObjectStoreError, in subject: String) throws {
+        guard error.kind == .damaged || error.kind == .notFound else { throw error }
+        faultCount += 1
+        observer.warn("\(subject): \(error)")
+    }
+
+    private func manifest(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest {
+        let hasSegments = try !bucket.store.list(prefix: keys.segmentPrefix, continuation: nil).objects
+            .isEmpty
+        if let manifest = try bucket.reader.manifest(of: keys) { return manifest }
+        if !hasSegments { return RemoteManifest() }
+        throw ObjectStoreError(.notFound, "it has segments, but no manifest in \(keys.manifestPrefix)")
+    }
+
+    private mutating func verify(
+        _ place: TopicPartition, _ keys: PartitionKeys, _ manifest: RemoteManifest,
+        _ progress: inout CopyProgress
+    ) throws {
+        var sizes: [String: Int64] = [:]
+        for object in try bucket.store.listAll(prefix: keys.segmentPrefix) {
+            sizes[object.key] = object.byteCount
+        }
+        let faults = Locked<[RemoteSegment: ObjectStoreError]>([:])
+        var present: [RemoteSegment] = []
+        for segment in manifest {
+            let key = keys.key(of: segment)
+            let size = sizes.removeValue(forKey: key)
+            if size == segment.objectByteCount {
+                present.append(segment)
+                continue
+            }
+            let text = size.map { "has \($0) bytes instead of \(segment.objectByteCount)" } ?? "is missing"
+            faults.withLock { $0[segment] = ObjectStoreError(.damaged, "\(key) \(text)") }
+        }
+        unlistedCount += sizes.count
+        for first in stride(from: 0, to: present.count, by: Self.threadCount) where readsRecords {
+            let (some, reader) = (Array(present[first...].prefix(Self.threadCount)), bucket.reader)
+            WorkerThreads.forEach(some.count, threads: some.count, name: "verify") { index in
+                let fault = Self.fault(in: some[index], keys, reader)
+                faults.withLock { $0[some[index]] = fault }
+            }
+            for segment in some {
+                if let fault = faults.withLock({ $0[segment] }), fault.kind == .unavailable { throw fault }
+                progress.add(records: 1, bytes: Int(segment.byteCount))
+            }
+        }
+        let found = faults.withLock { $0 }.sorted { $0.key.startOffset < $1.key.startOffset }
+        if found.isEmpty { return }
+        // Retention may have deleted segments since the manifest was read.
+        let start = try bucket.reader.manifest(of: keys)?.startOffset ?? .zero
+        for (segment, fault) in found where segment.endOffset > start {
+            try report(
+                fault, in: "\(place), offsets \(segment.startOffset) to \(segment.endOffset.rawValue - 1)")
+        }
+    }
+
+    private static func fault(in segment: RemoteSegment, _ keys: PartitionKeys, _ reader: BucketReader)
+        -> ObjectStoreError?
+    {
+        do throws(ObjectStoreError) {
+            for chunk in try reader.index(of: segment, keys).chunks {
+                _ = try reader.table(of: reader.read(chunk, of: segment, keys), chunk, of: segment, keys)
+            }
+            return nil
+        } catch {
+            return error
+        }
+    }
+}
