@@ -12,7 +12,6 @@ from xml.sax.saxutils import escape
 
 from harness import ROOT, System
 from rest_client import eventually
-from scripts.ports import free_port
 
 BUCKET = "bucket"
 KEY_ID = "test-key"
@@ -29,13 +28,20 @@ def install(tool: str, name: str) -> str:
 class S3Server:
     """moto or MinIO, with an empty bucket."""
 
-    def __init__(self, system: System, kind: str) -> None:
-        port = free_port()
+    def __init__(self, system: System, kind: str, port: int) -> None:
         self.url = f"http://127.0.0.1:{port}"
         command: list[object]
         if kind == "moto":
             install("python-environment", "s3")
-            command = [ROOT / ".build/python-s3/bin/python", "-m", "moto.server", "-H", "127.0.0.1", "-p", port]
+            command = [
+                ROOT / ".build/python-s3/bin/python",
+                "-m",
+                "moto.server",
+                "-H",
+                "127.0.0.1",
+                "-p",
+                port,
+            ]
         else:
             command = ["env", "MINIO_UPDATE=off", "MINIO_BROWSER=off", f"MINIO_ROOT_USER={KEY_ID}"]
             command += [f"MINIO_ROOT_PASSWORD={SECRET}", install("conda-program", "minio"), "server"]
@@ -80,7 +86,7 @@ def error(status: int, code: str) -> Response:
 
 
 class MockStore(http.server.ThreadingHTTPServer):
-    """A bucket in memory that checks nothing. `intercept` answers a request, or returns None to pass it on."""
+    """A bucket in memory that checks nothing. `intercept` answers a request, or passes it on with None."""
 
     PAGE_LENGTH = 3
     request_queue_size = 128
@@ -103,7 +109,9 @@ class MockStore(http.server.ThreadingHTTPServer):
         if not key:
             return self._page(request.query["prefix"], request.query.get("continuation-token", ""))
         if request.method == "PUT":
-            metadata = {name: text for name, text in request.headers.items() if name.startswith("x-amz-meta-")}
+            metadata = {
+                name: text for name, text in request.headers.items() if name.startswith("x-amz-meta-")
+            }
             self.objects[key] = StoredObject(request.body, metadata)
             return Response(headers={"ETag": '"1"'})
         if request.method == "DELETE":
@@ -116,7 +124,9 @@ class MockStore(http.server.ThreadingHTTPServer):
         first, last = map(int, request.headers["range"].removeprefix("bytes=").split("-"))
         if not (part := found.body[first : last + 1]):
             return error(416, "InvalidRange")
-        return Response(206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(found.body)}"})
+        return Response(
+            206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(found.body)}"}
+        )
 
     def _page(self, prefix: str, after: str) -> Response:
         objects = dict(self.objects)

@@ -39,7 +39,18 @@ class Site:
 
     def restored(self, backup, *options):
         self.dmq("restore", backup, "-t", "events", *options)
-        command = ["kcat", "-Cqe", "-b", self.address, "-t", "events", "-f", "%k", "-X", "fetch.wait.max.ms=10"]
+        command = [
+            "kcat",
+            "-Cqe",
+            "-b",
+            self.address,
+            "-t",
+            "events",
+            "-f",
+            "%k",
+            "-X",
+            "fetch.wait.max.ms=10",
+        ]
         keys = subprocess.check_output(command, text=True, timeout=120)
         self.dmq("topic", "delete", "events")
         return keys
@@ -140,6 +151,8 @@ def test_uploads_have_a_checksum_that_the_server_verifies(system, mock_store):
     assert request.headers["x-amz-checksum-crc32c"] == crc(request)
     for request in [
         upload("ignores", lambda _: None),
-        upload("refuses", lambda one: "x-amz-checksum-crc32c" in one.headers and error(501, "NotImplemented")),
+        upload(
+            "refuses", lambda one: "x-amz-checksum-crc32c" in one.headers and error(501, "NotImplemented")
+        ),
     ]:
         assert base64.b64decode(request.headers["content-md5"]) == hashlib.md5(request.body).digest()

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from object_stores import BUCKET, KEY_ID, SECRET, MockStore, Response, S3Server, error, iso_time
+from scripts.ports import free_port
 
 pytestmark = pytest.mark.usefixtures("mock_store")
 
@@ -34,7 +35,9 @@ def test_requests_share_one_connection_and_leave_nothing(system, mock_store):
     assert not mock_store.objects
 
 
-def test_settings_precede_the_environment_and_profiles_and_no_service_is_a_fallback(system, mock_store, monkeypatch):
+def test_settings_precede_the_environment_and_profiles_and_no_service_is_a_fallback(
+    system, mock_store, monkeypatch
+):
     def used(*settings):
         check(system, *settings)
         return key_id(mock_store.requests[-1])
@@ -66,7 +69,12 @@ def test_temporary_credentials_are_renewed_when_they_expire_or_are_refused(syste
         issued.append(f"key-{len(issued) + 1}")
         token.write_text(f"token+{len(issued)}\n")
         expiry = iso_time(time.time() + (0 if len(issued) == 1 else 3600))
-        return {"AccessKeyId": issued[-1], "SecretAccessKey": SECRET, token_field: issued[-1], "Expiration": expiry}
+        return {
+            "AccessKeyId": issued[-1],
+            "SecretAccessKey": SECRET,
+            token_field: issued[-1],
+            "Expiration": expiry,
+        }
 
     def answer(request):
         if request.path.startswith(f"/{BUCKET}"):
@@ -93,7 +101,11 @@ def test_temporary_credentials_are_renewed_when_they_expire_or_are_refused(syste
         return Response(body=json.dumps(issue("Token")).encode())
 
     mock_store.intercept = answer
-    settings = [f"credentials={source}", f"credentials.endpoint={mock_store.url}", f"credentials.file={token}"]
+    settings = [
+        f"credentials={source}",
+        f"credentials.endpoint={mock_store.url}",
+        f"credentials.file={token}",
+    ]
     check(system, *settings, "role.arn=arn:role/a")
     assert used == ["key-1", "key-2", "key-3", "key-3", "key-3"]
     mock_store.intercept = lambda _: error(403, "AccessDenied")
@@ -103,7 +115,12 @@ def test_temporary_credentials_are_renewed_when_they_expire_or_are_refused(syste
 def test_passing_failures_are_retried(system, mock_store):
     cut = Response(206, b"ch", {"Content-Length": "6", "Connection": "close"})
     answers = [error(503, "SlowDown"), error(200, "InternalError"), Response(), None]
-    answers += [cut, Response(206, b"dmq ch", {"Content-Range": "bytes 0-5/38"}), Response(206, b"x" * 7), None]
+    answers += [
+        cut,
+        Response(206, b"dmq ch", {"Content-Range": "bytes 0-5/38"}),
+        Response(206, b"x" * 7),
+        None,
+    ]
     answers += [Response(body=b"<ListBucketResult>"), Response(body=b"<a>" * 50_000 + b"</a>" * 50_000), None]
     answers += [error(200, "InternalError"), error(404, "NoSuchKey")]
     mock_store.intercept = lambda _: answers.pop(0)
@@ -158,7 +175,7 @@ def test_a_broker_checks_its_bucket_and_loads_libraries_only_for_one(system):
 
 @pytest.mark.release
 def test_minio_accepts_the_signatures_and_refuses_wrong_keys(system):
-    endpoint = f"endpoint={S3Server(system, 'minio').url}"
+    endpoint = f"endpoint={S3Server(system, 'minio', free_port()).url}"
     for checksum in ["md5", "crc32c"]:
         check(system, endpoint, f"checksum={checksum}")
     assert "is wrong" in check(system, endpoint, f"access.key.id={KEY_ID}", "secret.access.key=x", status=1)

@@ -46,7 +46,13 @@ class Cluster:
         voters = {"controller.quorum.voters": ",".join(f"{node}@{at}" for node, at in addresses.items())}
         started = []
         for node, address in addresses.items():
-            own = {**QUICK, **voters, "node.id": node, "listeners": f"PLAINTEXT://{address}", **(settings or {})}
+            own = {
+                **QUICK,
+                **voters,
+                "node.id": node,
+                "listeners": f"PLAINTEXT://{address}",
+                **(settings or {}),
+            }
             log = system.new_path("broker.log")
             started.append((system.start_broker(own, self.data / str(node), log), log))
         self.brokers = [Broker(*pair) for pair in started]
@@ -66,14 +72,21 @@ class Cluster:
         """Returns what consumers are to see. `commits` decides the end of a transaction."""
         written = []
         transactional = {} if commits is None else {"transactional.id": "writer"}
-        producer = Producer({**self.client, **transactional, "enable.idempotence": True, "batch.size": 20_000})
+        producer = Producer(
+            {**self.client, **transactional, "enable.idempotence": True, "batch.size": 20_000}
+        )
         if transactional:
             producer.init_transactions(TIMEOUT_SECONDS)
             producer.begin_transaction()
         for number in range(count):
             value = f"{time.time_ns()} " * 50
             producer.produce(
-                "events", value, str(number), number % partitions, lambda _, sent: written.append(record(sent)), **fields
+                "events",
+                value,
+                str(number),
+                number % partitions,
+                lambda _, sent: written.append(record(sent)),
+                **fields,
             )
         assert producer.flush(TIMEOUT_SECONDS) == 0
         if transactional:
@@ -82,7 +95,9 @@ class Cluster:
 
     def consumer(self):
         settings = {"enable.auto.commit": False, "enable.partition.eof": True, "auto.offset.reset": "error"}
-        return Consumer({**self.client, **settings, "group.id": "readers", "check.crcs": True, "fetch.wait.max.ms": 50})
+        return Consumer(
+            {**self.client, **settings, "group.id": "readers", "check.crcs": True, "fetch.wait.max.ms": 50}
+        )
 
     def read(self, *starts):
         """The committed records of each partition, from an offset to the end."""
@@ -141,7 +156,7 @@ def await_manifests(system, ends):
 @pytest.mark.seconds(30)
 @pytest.mark.parametrize("kind", ["moto", pytest.param("minio", marks=pytest.mark.release)])
 def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, monkeypatch, kind):
-    server = S3Server(system, kind)
+    server = S3Server(system, kind, free_port())
     monkeypatch.setenv("AWS_ENDPOINT_URL", server.url)
     old = Cluster(system, 3)
     old.create("-p", 3, "-r", 3, "-c", "retention.ms=86400000")
@@ -192,7 +207,9 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
 def check_other_client(cluster, written):
     """kafka-python finds a remote record by its time, and reads from there."""
     place, moment = kafka.TopicPartition("events", 0), written[200][2]
-    consumer = kafka.KafkaConsumer(bootstrap_servers=cluster.address, consumer_timeout_ms=TIMEOUT_SECONDS * 1000)
+    consumer = kafka.KafkaConsumer(
+        bootstrap_servers=cluster.address, consumer_timeout_ms=TIMEOUT_SECONDS * 1000
+    )
     consumer.assign([place])
     consumer.seek(place, consumer.offsets_for_times({place: moment})[place].offset)
     assert next(consumer).value == next(one[4] for one in written if one[2] >= moment)
@@ -290,6 +307,6 @@ def test_the_first_commands_of_the_manual_work(system, monkeypatch):
 
 @pytest.mark.release
 def test_the_benchmarks_run_on_minio(system, monkeypatch):
-    monkeypatch.setenv("AWS_ENDPOINT_URL", S3Server(system, "minio").url)
+    monkeypatch.setenv("AWS_ENDPOINT_URL", S3Server(system, "minio", free_port()).url)
     options = ["--smoke", "--directory", system.folder, "--set", f"dmq.remote.storage.url={URL}"]
     assert run(system, "broker", "tiering", *options, program="dmq-bench").count("tiered storage, ") == 5

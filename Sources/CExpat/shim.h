@@ -31,7 +31,8 @@ static inline int dmq_xml_begin(void) {
     if (library == NULL) return 0;
 #define DMQ_FIND(member, name) (*(void **)&dmq_expat()->member = dlsym(library, name)) != NULL
     return DMQ_FIND(make, "XML_ParserCreate") && DMQ_FIND(set_context, "XML_SetUserData") &&
-        DMQ_FIND(set_elements, "XML_SetElementHandler") && DMQ_FIND(set_text, "XML_SetCharacterDataHandler") &&
+        DMQ_FIND(set_elements, "XML_SetElementHandler") &&
+        DMQ_FIND(set_text, "XML_SetCharacterDataHandler") &&
         DMQ_FIND(set_default, "XML_SetDefaultHandler") && DMQ_FIND(parse, "XML_Parse") &&
         DMQ_FIND(end, "XML_ParserFree");
 #undef DMQ_FIND

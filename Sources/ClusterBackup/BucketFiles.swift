@@ -4,7 +4,7 @@ internal import ObjectStore
 import RecordFormat
 import SystemIO
 
-/// A backup in a bucket. Objects cannot grow, so the file of a partition consists of pieces, `FILE/START-END`,
+/// A backup in a bucket. Objects cannot grow, so a partition's file consists of pieces, `FILE/START-END`,
 /// which are named after their positions in it.
 final class BucketFiles: BackupFiles {
     private let store: any ObjectStore
@@ -28,7 +28,7 @@ final class BucketFiles: BackupFiles {
             let keys = try store.list(prefix: "", continuation: nil).objects.map(\.key)
             guard keys.allSatisfy({ $0.hasPrefix(BucketLock.prefix) || $0.hasPrefix("checks/") }) else {
                 throw CommandFailure(
-                    "\(store.url) has other objects; choose an unused prefix, such as \(store.url)/backups/daily"
+                    "\(store.url) has other objects; use a new prefix, such as \(store.url)/backups/daily"
                 )
             }
         }

@@ -9,7 +9,7 @@ struct RemoteDump {
     private let keys: PartitionKeys
     private let store: any ObjectStore
 
-    /// The committed segments that a URL names: that of a store, or of a folder or an object in its `segments`.
+    /// The committed segments at the URL of a store, or of a folder or an object in its `segments`.
     static func all(at url: String, _ options: DumpOptions) throws -> [RemoteDump] {
         let parts = url.split(separator: "/", omittingEmptySubsequences: false)
         // Neither the bucket nor the last part of a prefix is that folder.

@@ -1,6 +1,6 @@
 """Backups of topics that change between two runs, and the permissions of their files:
 
-    backup_changes.py CASE DMQ FOLDER      the name of a function below, the program, and a new folder
+backup_changes.py CASE DMQ FOLDER      the name of a function below, the program, and a new folder
 """
 
 import ctypes
@@ -32,7 +32,8 @@ class Site:
         self.program, self.folder, self.backup = program, folder, f"{folder}/backup"
         self.source, self.target = (
             Broker(program, f"{folder}/{name}", [f"log.cleaner.backoff.ms={pause}", "quota.window.num=2"])
-            for name, pause in (("source", 100), ("target", 3_600_000)))
+            for name, pause in (("source", 100), ("target", 3_600_000))
+        )
         for broker in (self.source, self.target):
             broker.start()
 
@@ -288,6 +289,7 @@ def all_paths(folder):
 
 def private_files(site):
     """New backups and exports, and backups that an earlier release has begun."""
+
     def shared(paths):
         return [path for path in paths if stat.S_IMODE(os.stat(path).st_mode) & 0o077]
 
@@ -318,6 +320,7 @@ def write_large(site):
 
 def restore_part(site):
     """Begins to restore slowly, and kills the command when the target has some records."""
+
     def has_records():
         consumer = reader(site.target.bootstrap)
         is_known = "events" in consumer.list_topics(timeout=PATIENCE_SECONDS).topics

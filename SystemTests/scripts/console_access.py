@@ -114,10 +114,17 @@ def check_transactions(person, address):
     person.sees("Key contains")
     go(person, "topics/payments/settings", "cleanup.policy")
     assert texts(person, "tbody tr:first-child code") == ["cleanup.policy", "compact"]
-    producer = confluent_kafka.Producer({
-        "bootstrap.servers": address, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-        "sasl.username": "admin", "sasl.password": "secret", "transactional.id": "writer/1",
-        "transaction.timeout.ms": 600_000})
+    producer = confluent_kafka.Producer(
+        {
+            "bootstrap.servers": address,
+            "security.protocol": "SASL_PLAINTEXT",
+            "sasl.mechanism": "PLAIN",
+            "sasl.username": "admin",
+            "sasl.password": "secret",
+            "transactional.id": "writer/1",
+            "transaction.timeout.ms": 600_000,
+        }
+    )
     producer.init_transactions(PATIENCE_SECONDS)
     producer.begin_transaction()
     producer.produce("payments", "committed", "a")

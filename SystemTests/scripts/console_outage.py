@@ -53,7 +53,8 @@ def main():
     admin = AdminClient({"bootstrap.servers": address, "log_level": 0})
     topics = [
         NewTopic("copied", 1, replica_assignment=[[2, 1, 3]]),
-        NewTopic("single", 2, replica_assignment=[[1], [3]])]
+        NewTopic("single", 2, replica_assignment=[[1], [3]]),
+    ]
     for created in admin.create_topics(topics).values():
         created.result(PATIENCE_SECONDS)
     with Browser() as browser:

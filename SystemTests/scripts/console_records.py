@@ -17,9 +17,15 @@ KEYS = "[data-label=Key]"
 
 
 def create(address, topic, *partitions):
-    ask(address, "/api/v1/metadata/topics", {
-        "topicName": topic, "numPartitions": len(partitions), "config": {"retention.ms": "-1",
-        "message.timestamp.after.max.ms": str(2**63 - 1)}})
+    ask(
+        address,
+        "/api/v1/metadata/topics",
+        {
+            "topicName": topic,
+            "numPartitions": len(partitions),
+            "config": {"retention.ms": "-1", "message.timestamp.after.max.ms": str(2**63 - 1)},
+        },
+    )
     for number, records in enumerate(partitions):
         ask(address, f"/api/v1/storage/topics/{topic}/partitions/{number}", {"records": records})
 

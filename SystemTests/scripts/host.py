@@ -1,6 +1,6 @@
 """A broker on a machine with kernel TLS, with further authorities, or with an issuer that does not answer.
 
-    host.py CASE --program DMQ --directory DIRECTORY
+host.py CASE --program DMQ --directory DIRECTORY
 """
 
 import argparse
@@ -42,8 +42,12 @@ def start(program, directory, settings, environment=None):
     broker = Broker(program, str(directory / "data"), [])
     configure(broker, settings(broker))
     variables = {
-        "LD_PRELOAD": library, "STAND_IN_KEYS": directory / "keys-for-the-kernel",
-        "STAND_IN_AUTHORITIES": directory / "system", "no_proxy": "*", **(environment or {})}
+        "LD_PRELOAD": library,
+        "STAND_IN_KEYS": directory / "keys-for-the-kernel",
+        "STAND_IN_AUTHORITIES": directory / "system",
+        "no_proxy": "*",
+        **(environment or {}),
+    }
     broker.command = ["env", *(f"{name}={value}" for name, value in variables.items()), *broker.command]
     broker.start()
     return broker
@@ -71,8 +75,11 @@ def kernel_tls(program, directory):
         line for line in (folder / "node.properties").read_text().splitlines() if line.startswith("ssl.")
     ]
     broker = start(
-        program, directory, lambda broker: [f"listeners=SSL://{broker.bootstrap}", *lines],
-        {"OPENSSL_CONF": directory / "openssl.cnf"})
+        program,
+        directory,
+        lambda broker: [f"listeners=SSL://{broker.bootstrap}", *lines],
+        {"OPENSSL_CONF": directory / "openssl.cnf"},
+    )
     subprocess.run(
         [
             "kcat",
@@ -128,9 +135,11 @@ def silent_issuer(program, directory):
 
     def settings(broker):
         return [
-            *secured(issuer, broker)[2:], f"listeners=CLIENTS://{broker.bootstrap},OTHERS://{other}",
+            *secured(issuer, broker)[2:],
+            f"listeners=CLIENTS://{broker.bootstrap},OTHERS://{other}",
             "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,OTHERS:SASL_PLAINTEXT",
-            f"listener.name.others.sasl.oauthbearer.jwks.endpoint.url=http://127.0.0.1:{silent.getsockname()[1]}"]
+            f"listener.name.others.sasl.oauthbearer.jwks.endpoint.url=http://127.0.0.1:{silent.getsockname()[1]}",
+        ]
 
     broker = start(program, directory, settings)
     request, _ = silent.accept()

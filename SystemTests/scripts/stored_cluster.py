@@ -31,10 +31,14 @@ USER, PASSWORD = "alice", "example-password"
 ENTRIES = [["read", "topic:ord*"], ["read", f"group:{GROUP}"], ["write", f"topic:{TOPIC}", "--deny"]]
 LISTS = ("acl", "quota", "user")
 SETTINGS = [
-    "sasl.enabled.mechanisms=SCRAM-SHA-512", "super.users=User:ANONYMOUS",
+    "sasl.enabled.mechanisms=SCRAM-SHA-512",
+    "super.users=User:ANONYMOUS",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     # The stored records and offsets are older than the default retention times.
-    "log.retention.ms=-1", "offsets.retention.minutes=1000000", *CALM_QUORUM]
+    "log.retention.ms=-1",
+    "offsets.retention.minutes=1000000",
+    *CALM_QUORUM,
+]
 
 
 def wait_until(what, condition):
@@ -66,7 +70,7 @@ class Nodes:
 
     def __init__(self, program, directory, ports):
         self.program, self.directory, self.ports = program, directory, ports
-        self.sasl_ports = [port for port in free_ports(2 * len(ports)) if port not in ports][:len(ports)]
+        self.sasl_ports = [port for port in free_ports(2 * len(ports)) if port not in ports][: len(ports)]
         self.bootstrap = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.processes = {}
         atexit.register(self.kill)
@@ -112,8 +116,13 @@ class Nodes:
 
     def run(self, *words, text=None):
         return subprocess.run(
-            [self.program, *words, "--bootstrap", self.bootstrap], input=text, capture_output=True, text=True,
-            timeout=PATIENCE_SECONDS, check=False)
+            [self.program, *words, "--bootstrap", self.bootstrap],
+            input=text,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_SECONDS,
+            check=False,
+        )
 
     def dmq(self, *words, text=None):
         done = self.run(*words, text=text)
@@ -125,15 +134,20 @@ class Nodes:
 
 def write_transactions(nodes, numbers):
     """One transaction over all partitions for each number; every fourth is aborted."""
-    producer = confluent_kafka.Producer({
-        "bootstrap.servers": nodes.bootstrap, "transactional.id": TOPIC, "log_level": 0, **NO_RECOVERY})
+    producer = confluent_kafka.Producer(
+        {"bootstrap.servers": nodes.bootstrap, "transactional.id": TOPIC, "log_level": 0, **NO_RECOVERY}
+    )
     producer.init_transactions(PATIENCE_SECONDS)
     for number in numbers:
         producer.begin_transaction()
         for partition in PARTITIONS:
             producer.produce(
-                TOPIC, key=f"k{number}", value=f"order {number}", partition=partition,
-                timestamp=FIRST_TIMESTAMP + number)
+                TOPIC,
+                key=f"k{number}",
+                value=f"order {number}",
+                partition=partition,
+                timestamp=FIRST_TIMESTAMP + number,
+            )
         assert producer.flush(PATIENCE_SECONDS) == 0
         end = producer.abort_transaction if number % 4 == 3 else producer.commit_transaction
         end(PATIENCE_SECONDS)
@@ -141,9 +155,18 @@ def write_transactions(nodes, numbers):
 
 def read_records(bootstrap, **login):
     """Partition, offset, timestamp, key and value of each committed record."""
-    consumer = confluent_kafka.Consumer({
-        "bootstrap.servers": bootstrap, "group.id": GROUP, "enable.auto.commit": False, "check.crcs": True,
-        "enable.partition.eof": True, "fetch.wait.max.ms": 10, "log_level": 0, **login})
+    consumer = confluent_kafka.Consumer(
+        {
+            "bootstrap.servers": bootstrap,
+            "group.id": GROUP,
+            "enable.auto.commit": False,
+            "check.crcs": True,
+            "enable.partition.eof": True,
+            "fetch.wait.max.ms": 10,
+            "log_level": 0,
+            **login,
+        }
+    )
     consumer.assign([TopicPartition(TOPIC, partition, 0) for partition in PARTITIONS])
     rows, left = [], set(PARTITIONS)
     while left:
@@ -153,9 +176,15 @@ def read_records(bootstrap, **login):
             assert message.error().code() == confluent_kafka.KafkaError._PARTITION_EOF, message.error()
             left.discard(message.partition())
             continue
-        rows.append([
-            message.partition(), message.offset(), message.timestamp()[1], message.key().decode(),
-            message.value().decode()])
+        rows.append(
+            [
+                message.partition(),
+                message.offset(),
+                message.timestamp()[1],
+                message.key().decode(),
+                message.value().decode(),
+            ]
+        )
     consumer.close()
     return sorted(rows)
 
@@ -180,14 +209,19 @@ def read_list(nodes, name, like=None):
 def read(nodes, like):
     """All that clients see. The records are read by the user, with the stored password and permissions."""
     login = {
-        "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": USER,
-        "sasl.password": PASSWORD}
+        "security.protocol": "SASL_PLAINTEXT",
+        "sasl.mechanism": "SCRAM-SHA-512",
+        "sasl.username": USER,
+        "sasl.password": PASSWORD,
+    }
     admin = confluent_admin_client(nodes.bootstrap)
     partitions = admin.list_topics(timeout=PATIENCE_SECONDS).topics[TOPIC].partitions
     return {
         "records": read_records(f"127.0.0.1:{nodes.sasl_ports[0]}", **login),
         "replicas": [partitions[partition].replicas for partition in PARTITIONS],
-        "group": read_group(nodes), **{name: read_list(nodes, name, like.get(name)) for name in LISTS}}
+        "group": read_group(nodes),
+        **{name: read_list(nodes, name, like.get(name)) for name in LISTS},
+    }
 
 
 def record(program, scratch, release):
@@ -224,18 +258,22 @@ def wait_for_markers(nodes, number):
     """A commit returns before the partitions have its markers."""
     wait_until(
         f"transaction {number} is visible",
-        lambda: sum(row[3] == f"k{number}" for row in read_records(nodes.bootstrap)) == len(PARTITIONS))
+        lambda: sum(row[3] == f"k{number}" for row in read_records(nodes.bootstrap)) == len(PARTITIONS),
+    )
 
 
 def renumbered(content):
     """What a restored cluster has: offsets count the records before, and there are no users."""
+
     def new_offset(partition, offset):
         return sum(row[0] == partition and row[1] < offset for row in content["records"])
 
     return {
         "records": [[row[0], new_offset(*row[:2]), *row[2:]] for row in content["records"]],
         "group": [[partition, new_offset(partition, offset)] for partition, offset in content["group"]],
-        "acl": content["acl"], "quota": content["quota"]}
+        "acl": content["acl"],
+        "quota": content["quota"],
+    }
 
 
 def restore(program, backup, content):
@@ -246,8 +284,10 @@ def restore(program, backup, content):
     done = node.run("restore", backup)
     assert done.returncode == 0 and "1 replica instead of 3" in done.stderr, done
     found = {
-        "records": read_records(node.bootstrap), "group": read_group(node),
-        **{name: read_list(node, name, content[name]) for name in ("acl", "quota")}}
+        "records": read_records(node.bootstrap),
+        "group": read_group(node),
+        **{name: read_list(node, name, content[name]) for name in ("acl", "quota")},
+    }
     node.kill()
     return differences(renumbered(content), found, backup.rsplit("/", 1)[1])
 

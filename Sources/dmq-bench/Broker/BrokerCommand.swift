@@ -62,7 +62,7 @@ enum BrokerCommand {
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
                 name: "tiering", summary: "Tiered storage beside plain transfers to and from the same store.",
-                notes: ["The store is a folder, unless --set gives dmq.remote.storage.url and its settings."]),
+                notes: ["The store is a folder, unless --set gives dmq.remote.storage.url."]),
             CommandDescription(
                 name: "all",
                 summary: "Runs the benchmarks from produce to replication, except requests, with targets."),

@@ -62,7 +62,7 @@ final class NewReplicaBenchmark: TieringBenchmark, Benchmark {
     }
 }
 
-/// The start of a broker with many remote segments, beside that with one. The brokers restore a manifest whose
+/// The start of a broker with many remote segments, beside that with one. Each restores a manifest whose
 /// segments have no objects, which a start does not read.
 final class ManySegmentsBenchmark: TieringBenchmark, Benchmark {
     private var sites: [Int: TieredSite] = [:]

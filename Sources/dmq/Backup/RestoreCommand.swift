@@ -21,8 +21,8 @@ enum RestoreCommand {
             try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
             try BucketCommand.list(restore.partitions, asJSON: false, output)
             try output.line(
-                "\(counted(restore.topicCount, "topic")) and \(counted(restore.groupCount, "group")) restored; "
-                    + "each partition ends with its last upload")
+                "\(counted(restore.topicCount, "topic")) and \(counted(restore.groupCount, "group")) "
+                    + "restored; each partition ends with its last upload")
             return restore.isClean
         }
     }
@@ -87,7 +87,7 @@ enum RestoreCommand {
                 + "committed offsets, quotas and settings of brokers stay as they are. Do not write to a "
                 + "topic while it is restored. An interrupted command continues when it is run again.",
             "Records of a backup get new offsets. Groups continue with the same record as before.",
-            "Records in tiered storage keep their offsets. The cluster takes their objects over, and one that "
-                + "still uses them cannot upload any more: rehearse with a copy of the bucket.",
+            "Records in tiered storage keep their offsets. The cluster takes their objects over, and one "
+                + "that still uses them cannot upload any more: rehearse with a copy of the bucket.",
         ])
 }
