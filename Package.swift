@@ -177,7 +177,9 @@ let package = Package(
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
         // Level 4: tiered storage: what to upload and delete, and the formats in the bucket.
-        library("RemoteLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+        library(
+            "RemoteLog",
+            ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
 
         // Level 4: the controller, which changes the metadata.
         library(

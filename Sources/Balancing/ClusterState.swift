@@ -120,6 +120,8 @@ public struct ReplicaPlace: Hashable, Sendable {
 /// Size and traffic of a partition, as its leader reports them.
 public struct PartitionLoad: Hashable, Sendable {
     public var byteCount: Int64
+    /// What a new replica copies, if tiered storage makes that less. It grows to `byteCount` later.
+    public var copyByteCount: Int64?
     /// From producers.
     public var bytesInPerSecond: Int64
     /// To consumers; what followers fetch is not included.

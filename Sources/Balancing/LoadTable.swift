@@ -58,6 +58,8 @@ public struct LoadTable: Sendable {
         /// Between log directories.
         public var isMoving: Bool
         public var byteCount: Int64
+        /// The part of it that is in tiered storage too.
+        public var uploadedByteCount: Int64 = 0
 
         public init(broker: Int32, place: ReplicaPlace, isMoving: Bool, byteCount: Int64) {
             self.broker = broker
@@ -89,6 +91,12 @@ public struct LoadTable: Sendable {
         /// The leader's size, or else the largest; nil if no replica has been reported.
         public func byteCount(leader: Int32) -> Int64? {
             self[leader]?.byteCount ?? replicas.lazy.map(\.byteCount).max()
+        }
+
+        /// What a new replica has to copy: the size without what the leader has uploaded.
+        public func copyByteCount(leader: Int32) -> Int64? {
+            let uploaded = max(self[leader]?.uploadedByteCount ?? 0, 0)
+            return byteCount(leader: leader).map { max($0 - uploaded, 0) }
         }
     }
 

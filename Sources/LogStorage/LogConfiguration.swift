@@ -99,6 +99,8 @@ public struct LogConfiguration: Sendable, Equatable {
     /// Whether appends are accepted even when free space is below `dmq.disk.reserve.bytes`. Set for the
     /// metadata log, because deleting a topic to free space requires an append to that log.
     public var usesReserve = false
+    /// Nil unless the topic has `remote.storage.enable`.
+    public var remoteTier: RemoteTier?
 
     public init() {}
 

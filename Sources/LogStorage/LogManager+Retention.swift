@@ -16,15 +16,22 @@ extension LogManager {
     /// - Returns: the number of segments whose deletion has begun. More may follow when it has ended.
     public func deleteOldSegments() -> Int { logs.values.reduce(0) { $0 + applyRetention(to: $1) } }
 
+    /// Deletes the uploaded segments of a log that exceed local retention. If that would wait for the disk,
+    /// they are left to the periodic check.
+    public func evictSegments(of log: PartitionLog, _ access: DiskAccess) {
+        guard !log.hasFileWork, (try? log.requireTimestamps(access)) != nil else { return }
+        applyRetention(to: log, isPeriodic: false)
+    }
+
     @discardableResult
-    private func applyRetention(to log: PartitionLog) -> Int {
+    private func applyRetention(to log: PartitionLog, isPeriodic: Bool = true) -> Int {
         guard log.directory.failure == nil, !log.isClosed, !log.isLeavingLane else { return 0 }
         guard !log.hasFileWork else {
             applyRetentionLater(to: log)
             return 0
         }
         do throws(LogError) {
-            let dueCount = try log.countOldSegments()
+            let dueCount = try log.countOldSegments(isPeriodic: isPeriodic)
             let count = log.worksInBackground ? min(dueCount, Self.deletionLimit) : dueCount
             guard count > 0 else { return 0 }
             let write = noteLogStart(of: log, at: log.segments[count].baseOffset)

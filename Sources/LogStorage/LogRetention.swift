@@ -29,22 +29,22 @@ enum LogRetention {
         for segment in segments {
             // Never delete unreplicated records, and leave no hole: stop at the first segment that stays.
             guard segment.endOffset <= highWatermark else { break }
-            let isBeforeStart = segment.endOffset <= logStartOffset
-            guard isBeforeStart || isExpired(segment, total: total, now: now, configuration) else { break }
             total -= segment.byteCount
+            let isBeforeStart = segment.endOffset <= logStartOffset
+            guard isBeforeStart || isExpired(segment, laterByteCount: total, now: now, configuration) else {
+                break
+            }
             count += 1
         }
         return count
     }
 
     private static func isExpired(
-        _ segment: Segment, total: Int64, now: Timestamp, _ configuration: LogConfiguration
+        _ segment: Segment, laterByteCount: Int64, now: Timestamp, _ configuration: LogConfiguration
     ) -> Bool {
-        guard configuration.cleanupPolicy.contains(.delete) else { return false }
-        let time = configuration.retentionMilliseconds
-        if time >= 0, now.rawValue.subtractingSaturated(segment.newestMilliseconds) > time { return true }
-        let size = configuration.retentionByteCount
-        return size >= 0 && total - segment.byteCount >= size
+        if let tier = configuration.remoteTier, segment.endOffset > tier.endOffset { return false }
+        return configuration.localRetention.deletes(
+            newestMilliseconds: segment.newestMilliseconds, laterByteCount: laterByteCount, now: now)
     }
 }
 
@@ -64,12 +64,13 @@ extension PartitionLog {
         return count
     }
 
-    /// The number of segments that retention may delete now. Rolls an active segment that has expired.
-    func countOldSegments() throws(LogError) -> Int {
+    /// The number of segments that retention may delete now.
+    /// - Parameter isPeriodic: also rolls an active segment that has expired, and logs warnings.
+    func countOldSegments(isPeriodic: Bool = true) throws(LogError) -> Int {
         try checkUsable()
         do {
             let now = lane.now
-            try rollIfExpired(now: now)
+            if isPeriodic { try rollIfExpired(now: now) }
             let sealed = segments.all.dropLast()
             var known: [LogRetention.Segment] = []
             known.reserveCapacity(sealed.count)
@@ -83,7 +84,7 @@ extension PartitionLog {
             let count = LogRetention.deletableCount(
                 known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
                 highWatermark: highWatermark, now: now, configuration: configuration)
-            if count < known.count {
+            if isPeriodic, count < known.count {
                 warnOfFuture(known[count], written: sealed[count].createdMilliseconds, now)
             }
             return count
@@ -120,10 +121,10 @@ extension PartitionLog {
 
     private func rollIfExpired(now: Timestamp) throws {
         let active = segments.active
-        let time = configuration.retentionMilliseconds
+        let time = configuration.localRetention.milliseconds
         // Do not roll during an unfinished truncation: the roll's producer snapshot could include removed
         // batches.
-        guard configuration.cleanupPolicy.contains(.delete), time >= 0, active.byteCount > 0,
+        guard time >= 0, active.byteCount > 0,
             cutTarget == nil, commit.queuedEndOffset == highWatermark,
             now.rawValue.subtractingSaturated(try newestMilliseconds(of: active)) > time
         else { return }

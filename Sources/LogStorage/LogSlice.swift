@@ -16,6 +16,15 @@ public struct LogSlice: Sendable {
     public var isBackfill = false
 }
 
+extension LogSlice {
+    /// Batches in a file that is not a segment of a log.
+    public init(_ file: any File, _ positions: Range<Int>, offsets: Range<Offset>) {
+        self.init(
+            file: file, position: Int64(positions.lowerBound), byteCount: positions.count,
+            firstOffset: offsets.lowerBound, nextOffset: offsets.upperBound)
+    }
+}
+
 /// The offset up to which a read may return records.
 public enum ReadLimit: Sendable {
     /// Read all written records. For followers, recovery and tools.

@@ -16,27 +16,38 @@ public struct NextDeletion: Sendable, Equatable {
     public let remainingByteCount: Int64?
 }
 
+extension NextDeletion {
+    /// Nil without limits.
+    /// - Parameter laterByteCount: the size of the segments after this one.
+    public init?(
+        _ offsets: Range<Offset>, byteCount: Int64, newestMilliseconds: Int64, laterByteCount: Int64,
+        _ limits: RetentionLimits
+    ) {
+        let (time, size) = (limits.milliseconds, limits.byteCount)
+        guard time >= 0 || size >= 0 else { return nil }
+        let (due, isNever) = newestMilliseconds.addingReportingOverflow(time)
+        self.init(
+            baseOffset: offsets.lowerBound, endOffset: offsets.upperBound, byteCount: byteCount,
+            newestMilliseconds: newestMilliseconds, milliseconds: time < 0 || isNever ? nil : due,
+            remainingByteCount: size < 0 ? nil : max(size - laterByteCount, 0))
+    }
+}
+
 extension PartitionLog {
     /// Predicts the segment that retention deletes next, assuming no appends, setting changes or
     /// DeleteRecords. Nil if the log is empty or has no retention limit.
     public func nextDeletion() throws(LogError) -> NextDeletion? {
         try checkUsable()
-        let (time, size) = (configuration.retentionMilliseconds, configuration.retentionByteCount)
-        guard configuration.cleanupPolicy.contains(.delete), time >= 0 || size >= 0,
-            let oldest = segments.first, oldest.byteCount > 0
-        else { return nil }
+        guard let oldest = segments.first, oldest.byteCount > 0 else { return nil }
         let newest: Int64
         do {
             newest = try newestMilliseconds(of: oldest)
         } catch {
             throw LogError(reading: error)
         }
-        let (due, isNever) = newest.addingReportingOverflow(time)
+        let endOffset = segments.count > 1 ? segments[1].baseOffset : logEndOffset
         return NextDeletion(
-            baseOffset: oldest.baseOffset,
-            endOffset: segments.count > 1 ? segments[1].baseOffset : logEndOffset,
-            byteCount: oldest.byteCount, newestMilliseconds: newest,
-            milliseconds: time < 0 || isNever ? nil : due,
-            remainingByteCount: size < 0 ? nil : max(size - (byteCount - oldest.byteCount), 0))
+            oldest.baseOffset..<endOffset, byteCount: oldest.byteCount, newestMilliseconds: newest,
+            laterByteCount: byteCount - oldest.byteCount, configuration.retention)
     }
 }

@@ -24,7 +24,8 @@ extension PartitionLog {
             from: offset, to: min(upperBound, cutTarget ?? upperBound), maximumByteCount: maximumByteCount,
             passesEmptyBatch: limit != .logEnd, access)
         return LogReadResult(
-            slice: slice, logStartOffset: logStartOffset, highWatermark: highWatermark,
+            slice: slice, logStartOffset: limit == .logEnd ? logStartOffset : earliestOffset,
+            highWatermark: highWatermark,
             lastStableOffset: lastStableOffset, logEndOffset: logEndOffset)
     }
 
@@ -289,8 +290,11 @@ extension PartitionLog {
             guard header.maxTimestamp >= timestamp, header.lastOffset >= logStartOffset else { continue }
             let batch = try loadBatch(header, at: position, of: segment, access)
             do {
-                if let found = try firstRecord(of: batch, header, atOrAfter: timestamp) { return found }
-            } catch let error as RecordBatchError {
+                let found = try TimestampOffset.first(
+                    in: batch.bytes, header, atOrAfter: timestamp, from: logStartOffset,
+                    lane.scanContext.decompressor)
+                if let found { return found }
+            } catch {
                 throw LogError.corrupt(path: segment.filePath, position: position, reason: "\(error)")
             }
         }
@@ -368,19 +372,18 @@ extension PartitionLog {
     }
 }
 
-extension PartitionLog {
-    /// The first record of a batch with a timestamp of at least `timestamp`, not below the log start.
-    private func firstRecord(
-        of batch: IOBuffer, _ header: RecordBatchHeader, atOrAfter timestamp: Timestamp
-    ) throws -> TimestampOffset? {
+extension TimestampOffset {
+    /// The first record of a batch with a timestamp of at least `timestamp`, not below the offset `start`.
+    public static func first(
+        in batch: RawSpan, _ header: RecordBatchHeader, atOrAfter timestamp: Timestamp, from start: Offset,
+        _ decompressor: Decompressor
+    ) throws(RecordBatchError) -> TimestampOffset? {
         if header.attributes.timestampType == .logAppendTime {
-            return TimestampOffset(
-                timestamp: header.maxTimestamp, offset: max(header.baseOffset, logStartOffset))
+            return TimestampOffset(timestamp: header.maxTimestamp, offset: max(header.baseOffset, start))
         }
-        var cursor = try RecordCursor(
-            batch.bytes, header: header, decompressor: lane.scanContext.decompressor)
+        var cursor = try RecordCursor(batch, header: header, decompressor: decompressor)
         while let record = try cursor.next() {
-            if record.timestamp >= timestamp, record.offset >= logStartOffset {
+            if record.timestamp >= timestamp, record.offset >= start {
                 return TimestampOffset(timestamp: record.timestamp, offset: record.offset)
             }
         }

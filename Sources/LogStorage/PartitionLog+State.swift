@@ -212,6 +212,7 @@ extension PartitionLog {
     public func updateConfiguration(_ configuration: LogConfiguration) {
         self.configuration = configuration
         producers.expirationMilliseconds = configuration.producerIDExpirationMilliseconds
+        followRemoteTier()
     }
 }
 

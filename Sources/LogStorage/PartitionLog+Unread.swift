@@ -40,6 +40,15 @@ extension PartitionLog {
         from offset: Offset, known: UnreadRecords.RecordPlace? = nil, access: DiskAccess = .blocking
     ) throws(LogError) -> UnreadRecords {
         try checkUsable()
+        if max(offset, earliestOffset) < logStartOffset {
+            // The bucket is not read for this: each of its offsets counts as a record, and the first local
+            // record gives a lower bound for the age.
+            let local = try unreadRecords(from: logStartOffset, known: known, access: access)
+            let start = max(offset, earliestOffset)
+            return UnreadRecords(
+                count: local.count + (logStartOffset - start),
+                first: local.first ?? .init(offset: start, timestamp: .none))
+        }
         let end = min(lastStableOffset, writtenEndOffset)
         let start = max(offset, logStartOffset)
         guard start < end, var index = segments.floorIndex(start) else { return .none }

@@ -114,8 +114,12 @@ public final class PartitionLog {
     /// transaction markers from a segment.
     public internal(set) var purgeCount = 0
 
-    /// The first offset that readers may ask for.
-    public internal(set) var logStartOffset: Offset
+    /// The first offset that `read` may be asked for.
+    public internal(set) var logStartOffset: Offset { didSet { updateEarliestOffset() } }
+    /// The log start offset that clients are told. With tiered storage it may be below `logStartOffset`.
+    public internal(set) var earliestOffset: Offset
+    /// Whether the configuration has a `remoteTier`.
+    public internal(set) var isTiered = false
     /// The offset up to which all in-sync replicas have the log; moved by `advanceHighWatermark`.
     public internal(set) var highWatermark: Offset
 
@@ -141,6 +145,7 @@ public final class PartitionLog {
         purgedEndOffset = contents.purgedEndOffset
         isUntouched = contents.isUntouched
         logStartOffset = contents.logStartOffset
+        earliestOffset = contents.logStartOffset
         highWatermark = contents.logStartOffset
         checkpointedRecoveryPoint = contents.checkpointedRecoveryPoint
         checkpointedLogStartOffset = contents.checkpointedLogStartOffset
@@ -156,6 +161,7 @@ public final class PartitionLog {
         }
         commitOwner = owner
         owner.log = self
+        followRemoteTier()
         // Add jitter, so that logs created or opened together do not all roll at the same time.
         segments.active.jitterMilliseconds = lane.nextJitter(below: configuration.segmentJitterMilliseconds)
     }

@@ -62,6 +62,14 @@ struct SegmentScanner {
         return .batch(header, position: start)
     }
 
+    /// The bytes of the batch that `next` has just returned, valid until its next call.
+    func bytes(of header: RecordBatchHeader, at start: Int64) throws(IOError) -> BufferSlice {
+        let first = Int(start - windowStart)
+        if first >= 0 { return BufferSlice(buffer, first..<first + header.byteCount) }
+        let own = IOBuffer(byteCount: header.byteCount)
+        return BufferSlice(own, 0..<(try file.read(into: own, 0..<own.byteCount, at: start)))
+    }
+
     private mutating func overlapOfNextBatch() throws(IOError) -> OffsetOrder.Fault? {
         try fill(atLeast: min(fileByteCount - position, Int64(RecordBatchHeader.byteCount)))
         guard let header = try? RecordBatchHeader(parsing: window) else { return nil }

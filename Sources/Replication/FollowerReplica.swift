@@ -27,6 +27,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private lazy var observer = ObserverRelay(to: self)
     /// How many answers of leaders wait for file work of the log.
     var fileWaitCount = 0
+    /// See FollowerReplica+Tiering.swift.
+    var skip = TierSkip()
     public var meter = ReplicaMeter()
 
     init(log: PartitionLog, assignment: PartitionAssignment) {

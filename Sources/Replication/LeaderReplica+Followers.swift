@@ -24,7 +24,7 @@ extension LeaderReplica {
     /// The smallest log start offset of the leader and its live followers: records before it are deleted
     /// everywhere (DeleteRecords).
     public var lowWatermark: Offset {
-        var offset = log.logStartOffset
+        var offset = log.earliestOffset
         for follower in followers where context.brokerEpochs[follower.nodeID] != nil {
             offset = min(offset, follower.logStartOffset)
         }

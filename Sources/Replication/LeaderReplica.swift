@@ -44,6 +44,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     init(
         log: PartitionLog, assignment: PartitionAssignment, nodeID: Int32, context: ReplicaContext
     ) throws(ReplicaError) {
+        do { try log.continueRemoteTier() } catch { throw .log(assignment.partition, error) }
         self.log = log
         self.assignment = assignment
         self.nodeID = nodeID

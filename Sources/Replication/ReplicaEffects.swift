@@ -34,6 +34,8 @@ final class ReplicaContext {
     var inSyncChanges = InSyncChanges()
     var lostRecords = LostRecords()
     var tracksEligibleLeaders = false
+    /// See `ReplicaManager.onUploadedRecords`.
+    var prepareSkip: ((FollowerReplica) -> Void)?
     /// Of the last request.
     var lastNumber: UInt64 = 0
 

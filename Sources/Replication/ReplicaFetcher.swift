@@ -351,6 +351,7 @@ final class ReplicaFetcher {
             asked.fetchOffset == log.logEndOffset,
             replica.fetchState.retryTime == nil || replica.fetchState.isThrottled
         else { return }
+        if log.isTiered, replica.awaitsSkip(after: fetched, context, now) { return delay(replica, now) }
         guard log.worksInBackground, replica.mayTruncate(for: fetched, nodeID: context.nodeID) else {
             return apply(fetched, asked, replica, now)
         }
@@ -365,7 +366,7 @@ final class ReplicaFetcher {
     /// Leaves a replica out of the requests until its log has left the journal and its file work has ended.
     /// Then runs `step`, unless the replica has left or its log has moved, and waits for the file work of
     /// that too.
-    private func pauseForFileWork(
+    func pauseForFileWork(
         _ replica: FollowerReplica, _ now: Duration, then step: @escaping () -> Void = {}
     ) {
         delay(replica, until: now)

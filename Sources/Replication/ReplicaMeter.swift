@@ -1,6 +1,8 @@
 /// The size and traffic of a replica, and where it is on its broker.
 public struct ReplicaLoad: Hashable, Sendable {
     public var byteCount: Int64
+    /// The part of it that is in tiered storage too.
+    public var uploadedByteCount: Int64 = 0
     /// The number of its log directory; of the target while it moves between them.
     public var directory: Int16
     public var isMoving: Bool
@@ -54,6 +56,7 @@ public struct ReplicaMeter: Sendable {
         if let old = reported, old.directory == load.directory, old.isMoving == load.isMoving,
             Self.isNear(old.bytesInPerSecond, load.bytesInPerSecond),
             Self.isNear(old.bytesOutPerSecond, load.bytesOutPerSecond),
+            old.uploadedByteCount == load.uploadedByteCount,
             abs(old.byteCount - load.byteCount)
                 <= (isExact ? 0 : max(old.byteCount / 64, Self.leastSizeChange))
         {

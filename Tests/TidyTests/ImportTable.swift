@@ -80,7 +80,8 @@ let moduleRules: [ModuleRule] = [
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule(
-        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+        "RemoteLog", level: 4,
+        ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(

@@ -46,7 +46,8 @@ extension Layout {
 
     mutating func recordMove(_ partition: Int, _ action: Move.Action, _ reason: MoveReason, copyCount: Int) {
         partitions[partition].isMoving = true
-        let byteCount = partitions[partition].byteCount * Double(copyCount)
+        var byteCount = partitions[partition].copyByteCount * Double(copyCount)
+        if case .directory = action { byteCount = partitions[partition].byteCount }
         plan.moves.append(
             Move(
                 partition: name(of: partition), action: action, reason: reason,

@@ -66,6 +66,7 @@ extension Layout {
         partitions.append(
             Partition(
                 topic: topic, replicas: start..<replicas.count, byteCount: byteCount,
+                copyByteCount: state.load.copyByteCount.map { Double($0) } ?? byteCount,
                 // Another leader cannot relieve a partition's only replica of its consumers.
                 replicaTraffic: bytesIn + (replicas.count - start == 1 ? bytesOut : 0),
                 leaderTraffic: bytesIn + bytesOut, isPlacedByHand: state.isPlacedByHand,

@@ -24,6 +24,8 @@ struct Layout {
         /// Indexes of `Layout.replicas`, the preferred leader first.
         let replicas: Range<Int>
         let byteCount: Double
+        /// What a new replica on another broker copies.
+        let copyByteCount: Double
         /// What each replica causes, whichever leads.
         let replicaTraffic: Double
         let leaderTraffic: Double

@@ -45,7 +45,7 @@ struct ClusterSurvey: Sendable {
             let load = reports.table[topics[position].id, move.partition.partition]
             return MoveScheduler.Entry(
                 move, before: partition.replicas, leader: partition.leader,
-                byteCount: load.byteCount(leader: partition.leader))
+                byteCount: load.copyByteCount(leader: partition.leader))
         }
         var figures = BrokerFigures(self, cluster.brokers, filling: plan.filling, settings)
         for topic in topics { figures.count(topic) }
@@ -114,6 +114,7 @@ struct ClusterSurvey: Sendable {
                 byteCount: entry.byteCount(leader: partition.leader) ?? 0,
                 bytesInPerSecond: average(entry.bytesIn),
                 bytesOutPerSecond: average(entry.bytesOut))
+            state.load.copyByteCount = entry.copyByteCount(leader: partition.leader)
             return state
         }
         return TopicState(name: topic.name, partitions: partitions)

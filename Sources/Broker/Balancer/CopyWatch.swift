@@ -43,7 +43,7 @@ struct CopyWatch {
         for (partition, var copy) in running {
             guard let topicID = image.topics.id(named: partition.topic) else { continue }
             let entry = table[topicID, partition.partition]
-            copy.byteCount = entry.byteCount(leader: copy.leader ?? PartitionImage.noLeader)
+            copy.byteCount = entry.copyByteCount(leader: copy.leader ?? PartitionImage.noLeader)
             let copied = copy.receivers.reduce(Int64(0)) { $0.addingSaturated(entry[$1]?.byteCount ?? 0) }
             copy.noteProgress(copiedByteCount: copied, now: now)
             running[partition] = copy

@@ -80,7 +80,10 @@ struct LoadReports: Sendable {
                     lane: load.lane < report.laneCount ? load.lane : -1)
                 var entry = table[topic.topicID, load.partitionIndex]
                 entry.keep(brokers: partition.replicas)
-                entry.note(.init(broker: id, place: place, isMoving: load.isMoving, byteCount: load.bytes))
+                var replica = LoadTable.Replica(
+                    broker: id, place: place, isMoving: load.isMoving, byteCount: load.bytes)
+                replica.uploadedByteCount = UploadedBytesField.read(load.unknownTaggedFields) ?? 0
+                entry.note(replica)
                 if partition.leader == id, load.bytesInPerSecond >= 0 {
                     entry.bytesIn.note(load.bytesInPerSecond, now: now, windowMilliseconds: window)
                     entry.bytesOut.note(load.bytesOutPerSecond, now: now, windowMilliseconds: window)

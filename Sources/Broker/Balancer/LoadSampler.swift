@@ -129,8 +129,11 @@ final class LoadSampler: LaneService, TimerHandler {
         var load = LaneLoad(lane: broker.index, isOfAll: true)
         let now = core.monotonicTime
         for leader in core.replicas.leaders {
-            let change = leader.meter.takeChange(
-                measure(leader.log), isLeader: true, isExact: false, now: now)
+            var found = measure(leader.log)
+            if leader.log.isTiered {
+                found.uploadedByteCount = found.byteCount - leader.log.tail(core.coldReads.access).byteCount
+            }
+            let change = leader.meter.takeChange(found, isLeader: true, isExact: false, now: now)
             add(change, of: leader.assignment, to: &load)
         }
         for follower in core.replicas.followers { sample(follower, into: &load) }
@@ -173,10 +176,13 @@ final class LoadSampler: LaneService, TimerHandler {
 
     private func add(_ change: ReplicaLoad?, of assignment: PartitionAssignment, to load: inout LaneLoad) {
         guard let change else { return }
-        let partition = ReportLoadRequest.Partition(
+        var partition = ReportLoadRequest.Partition(
             partitionIndex: assignment.partition.partition, directory: change.directory,
             isMoving: change.isMoving, lane: Int16(clamping: broker.index), bytes: change.byteCount,
             bytesInPerSecond: change.bytesInPerSecond, bytesOutPerSecond: change.bytesOutPerSecond)
+        if change.uploadedByteCount > 0 {
+            partition.unknownTaggedFields = [UploadedBytesField.make(change.uploadedByteCount)]
+        }
         load.changes.append((assignment.topicID, partition))
     }
 }

@@ -48,8 +48,11 @@ final class ControllerCall<Command: BrokerCommand> {
     }
 
     private func ask(_ leader: Int32, at address: NodeAddress) {
+        // Heartbeats must not wait behind these.
+        let isBulky = Command.Request.apiKey == .commitRemoteLog
         host.core.peers.ask(
-            command.request(clusterID: host.core.clusterID), of: leader, at: address, .membership,
+            command.request(clusterID: host.core.clusterID), of: leader, at: address,
+            isBulky ? .commands : .membership,
             milliseconds: Self.answerMilliseconds
         ) { [self] result in
             switch result {

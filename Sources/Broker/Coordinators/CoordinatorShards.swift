@@ -26,6 +26,9 @@ final class CoordinatorShards<Machine: CoordinatorMachine>: @unchecked Sendable 
     /// Those that have read their logs, in any order.
     var activeMachines: [Machine] { shards.values.filter(\.isActive).map(\.machine) }
 
+    /// The same, by the numbers of their partitions.
+    var activeMachinesByPartition: [Int32: Machine] { shards.filter(\.value.isActive).mapValues(\.machine) }
+
     /// Coordinators move with the leadership of their partitions. Changes of other topics are ignored.
     func roleChanged(_ change: RoleChange) {
         let partition = change.partition

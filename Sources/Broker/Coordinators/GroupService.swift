@@ -36,9 +36,9 @@ final class GroupService: LaneService {
     var positions: [GroupPosition] {
         var result: [GroupPosition] = []
         for machine in shards.activeMachines {
-            machine.forEachOffset { key, offset in
+            machine.forEachOffset { key, value in
                 let partition = TopicPartition(topic: key.topic, partition: key.partition)
-                result.append(GroupPosition(group: key.group, partition: partition, committed: offset))
+                result.append(GroupPosition(group: key.group, partition: partition, committed: value.offset))
             }
         }
         return result

@@ -92,6 +92,18 @@ enum DeleteRecordsHandler {
             }
             // -1 stands for the high watermark.
             guard deletion.offset >= Offset(-1) else { return refuse(.offsetOutOfRange) }
+            if leader.log.isTiered {
+                let offset = deletion.offset == Offset(-1) ? leader.log.highWatermark : deletion.offset
+                guard offset <= leader.log.highWatermark else { return refuse(.offsetOutOfRange) }
+                guard let tiering = broker.serviceIfRunning(TieringService.self) else {
+                    return refuse(.kafkaStorageError)
+                }
+                // The low watermark passes the offset once the controller has committed it.
+                tiering.deleteRecords(of: partition, before: offset)
+                return Deleted(
+                    partition: partition,
+                    answer: Answer(lowWatermark: max(offset, leader.log.earliestOffset).rawValue))
+            }
             let start = try leader.deleteRecords(
                 before: deletion.offset == Offset(-1) ? nil : deletion.offset)
             return Deleted(

@@ -2,6 +2,7 @@ internal import Base
 internal import KafkaProtocol
 internal import LogStorage
 internal import RecordFormat
+internal import RemoteLog
 internal import Replication
 
 /// ListOffsets: offsets by place and by time.
@@ -45,6 +46,8 @@ enum ListOffsetsHandler {
     }
 
     private typealias Answer = ListOffsetsResponse.ListOffsetsPartitionResponse
+    /// The answer of a local log, and the search of the bucket that may replace it.
+    private typealias Part = (local: Answer, search: RemoteSearch?)
 
     private static func handle(_ request: ListOffsetsRequest, _ context: RequestContext) {
         var known: Set<TopicPartition> = []
@@ -66,15 +69,21 @@ enum ListOffsetsHandler {
         let allowed = context.allowed(.describe, .topic, request.topics.lazy.map(\.name))
         context.broker.gatherFromLogs(
             questions, partition: { $0.partition },
-            failed: { Answer(errorCode: $0.map { ErrorMapping.code($0) } ?? .notLeaderOrFollower) }
-        ) { (broker: BrokerLane, question: Question, access: DiskAccess) throws(ReplicaError) -> Answer in
-            guard allowed.contains(question.partition.topic) else {
-                return Answer(errorCode: .topicAuthorizationFailed)
+            failed: { error -> Part in
+                (Answer(errorCode: error.map { ErrorMapping.code($0) } ?? .notLeaderOrFollower), nil)
             }
-            return try offset(question, broker, access)
-        } done: { answers in
-            OffsetHandlers.note(answers.map(\.errorCode), "offsets not listed", context)
-            respond(to: request, answers, context)
+        ) { (broker: BrokerLane, question: Question, access: DiskAccess) throws(ReplicaError) -> Part in
+            guard allowed.contains(question.partition.topic) else {
+                return (Answer(errorCode: .topicAuthorizationFailed), nil)
+            }
+            let answer = try offset(question, broker, access)
+            return (answer, question.isTwin ? nil : remoteSearch(question, broker.core))
+        } done: { parts in
+            RemoteSearch.complete(parts, timeout: request.timeoutMilliseconds, on: context.broker) {
+                answers in
+                OffsetHandlers.note(answers.map(\.errorCode), "offsets not listed", context)
+                respond(to: request, answers, context)
+            }
         }
     }
 
@@ -132,6 +141,14 @@ enum ListOffsetsHandler {
         return answer
     }
 
+    private static func remoteSearch(_ question: Question, _ core: LaneCore) -> RemoteSearch? {
+        let isLargest = question.timestamp == Special.largestTimestamp
+        guard isLargest || question.timestamp >= 0, let log = core.logs[question.partition] else {
+            return nil
+        }
+        return RemoteSearch(for: isLargest ? nil : Timestamp(question.timestamp), below: log, core)
+    }
+
     private static func unreadRecords(
         _ question: Question, _ log: PartitionLog, _ access: DiskAccess
     ) throws(ReplicaError) -> UnknownTaggedField {
@@ -154,7 +171,9 @@ enum ListOffsetsHandler {
         if question.timestamp == Special.latest, let leader = replica as? LeaderReplica {
             answer.unknownTaggedFields = [
                 FollowerReport(leader, now: broker.core.monotonicTime).field,
-                try RetentionReport(leader, access).field,
+                try RetentionReport(
+                    leader, CommittedLog(question.partition, broker.core.metadata)?.manifest, access
+                ).field,
             ]
         }
         return answer
@@ -182,10 +201,16 @@ enum ListOffsetsHandler {
                 case .lastStableOffset: log.lastStableOffset
                 }
             return Answer(offset: end, leaderEpoch: epoch)
-        case Special.earliest, Special.earliestLocal:
-            return Answer(
-                offset: log.logStartOffset, leaderEpoch: log.leaderEpoch(at: log.logStartOffset) ?? .none)
-        case Special.ofTieredStorage: return Answer()
+        case Special.earliest: return answer(at: log.earliestOffset, log)
+        case Special.earliestLocal: return answer(at: log.logStartOffset, log)
+        case Special.latestTiered:
+            guard let tier = log.configuration.remoteTier, tier.startOffset < tier.endOffset else {
+                return Answer()
+            }
+            return Answer(offset: tier.endOffset - 1, leaderEpoch: tier.lastEpoch)
+        case Special.earliestPendingUpload:
+            guard let tier = log.configuration.remoteTier else { return Answer() }
+            return answer(at: max(tier.endOffset, log.logStartOffset), log)
         case Special.largestTimestamp:
             return answer(try log.offsetOfMaximumTimestamp(limit: question.limit, access: access), log)
         case 0...:
@@ -194,6 +219,10 @@ enum ListOffsetsHandler {
                     forTimestamp: Timestamp(question.timestamp), limit: question.limit, access: access), log)
         default: return Answer(errorCode: .invalidRequest)
         }
+    }
+
+    private static func answer(at offset: Offset, _ log: PartitionLog) -> Answer {
+        Answer(offset: offset, leaderEpoch: log.leaderEpoch(at: offset) ?? .none)
     }
 
     private static func answer(_ found: TimestampOffset?, _ log: PartitionLog) -> Answer {
@@ -207,7 +236,7 @@ enum ListOffsetsHandler {
 extension FollowerReport {
     init(_ leader: LeaderReplica, now: Duration) {
         self.init(
-            logStartOffset: leader.log.logStartOffset, logEndOffset: leader.log.writtenEndOffset,
+            logStartOffset: leader.log.earliestOffset, logEndOffset: leader.log.writtenEndOffset,
             neededInSyncReplicas: Int32(clamping: leader.assignment.neededInSyncReplicas),
             followers: leader.followerStatus(now: now).map {
                 Follower(
@@ -218,12 +247,20 @@ extension FollowerReport {
 }
 
 extension RetentionReport {
-    init(_ leader: LeaderReplica, _ access: DiskAccess) throws(ReplicaError) {
+    init(_ leader: LeaderReplica, _ manifest: RemoteManifest?, _ access: DiskAccess) throws(ReplicaError) {
         do throws(LogError) {
             try leader.log.requireTimestamps(access)
-            let next = try leader.log.nextDeletion()
+            var (byteCount, next) = (leader.log.byteCount, try leader.log.nextDeletion())
+            if let manifest, let oldest = manifest.first {
+                byteCount = manifest.byteCount + leader.log.tail(access).byteCount
+                next = NextDeletion(
+                    oldest.startOffset..<oldest.endOffset, byteCount: oldest.byteCount,
+                    newestMilliseconds: oldest.newestMilliseconds,
+                    laterByteCount: byteCount - oldest.byteCount,
+                    leader.log.configuration.retention)
+            }
             self.init(
-                byteCount: leader.log.byteCount,
+                byteCount: byteCount,
                 next: next.map {
                     Deletion(
                         baseOffset: $0.baseOffset, endOffset: $0.endOffset, byteCount: $0.byteCount,

@@ -31,11 +31,13 @@ enum LogDirectoryHandlers {
         /// For a copy, the records that it lacks.
         let offsetLag: Int64
         let isCopy: Bool
+        var remote: RemoteLogReport?
     }
 
     /// A slow or hanging disk may block a lane. Its replicas are left out then, so that the answer can name
     /// the disk.
     private static let blockedLaneMilliseconds: Int64 = 500
+    private static let firstVersionWithTags: Int16 = 2
 
     private static func describe(_ request: DescribeLogDirsRequest, _ context: RequestContext) {
         let wanted = request.topics.map { topics in
@@ -60,7 +62,11 @@ enum LogDirectoryHandlers {
                 result.lostRecordCount = answers.reduce(0) { $0 + ($1.lost[path] ?? 0) }
                 return result
             }
-            context.respond(DescribeLogDirsResponse(results: results))
+            var response = DescribeLogDirsResponse(results: results)
+            if context.version >= firstVersionWithTags, let storage = context.broker.siblings.remoteStorage {
+                response.unknownTaggedFields = storage.report(now: context.core.monotonicTime).fields
+            }
+            context.respond(response)
         }
     }
 
@@ -75,7 +81,8 @@ enum LogDirectoryHandlers {
             var found = [
                 FoundReplica(
                     partition: log.partition, directoryPath: log.directory.path, byteCount: log.byteCount,
-                    offsetLag: max(log.highWatermark.rawValue - log.logEndOffset.rawValue, 0), isCopy: false)
+                    offsetLag: max(log.highWatermark.rawValue - log.logEndOffset.rawValue, 0), isCopy: false,
+                    remote: RemoteLogReport(log, broker.core))
             ]
             if let move = broker.core.logs.move(of: log.partition) {
                 found.append(
@@ -110,13 +117,21 @@ enum LogDirectoryHandlers {
                 TopicAnswer(
                     name: topic,
                     partitions: replicas.sorted { $0.partition.partition < $1.partition.partition }.map {
-                        PartitionAnswer(
-                            partitionIndex: $0.partition.partition, partitionSize: $0.byteCount,
-                            offsetLag: $0.offsetLag, isFutureKey: $0.isCopy)
+                        describe($0, version: context.version)
                     })
             }, totalBytes: space.total, usableBytes: space.available,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
         answer.troubleCode = opened.directory.trouble?.rawValue
+        return answer
+    }
+
+    private static func describe(_ replica: FoundReplica, version: Int16) -> PartitionAnswer {
+        var answer = PartitionAnswer(
+            partitionIndex: replica.partition.partition, partitionSize: replica.byteCount,
+            offsetLag: replica.offsetLag, isFutureKey: replica.isCopy)
+        if version >= firstVersionWithTags, let report = replica.remote {
+            answer.unknownTaggedFields = [report.field]
+        }
         return answer
     }
 

@@ -258,6 +258,11 @@ final class BrokerLane: @unchecked Sendable {
             var settings: ReplicaSettings?
             for number in change.partitions { apply(topic, number, &settings) }
         }
+        for id in delta.remoteLogs {
+            guard let topic = metadata.topics[id.topicID] else { continue }
+            var settings: ReplicaSettings?
+            apply(topic, id.partition, &settings)
+        }
         for resource in resources where resource.type == .topic {
             if let topic = metadata.topics[resource.name] { applyAll(topic) }
         }
@@ -347,6 +352,9 @@ final class BrokerLane: @unchecked Sendable {
         assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = topicNumber
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
+        if let limits = settings.localRetention {
+            assignment.addRemoteTier(limits, core.metadata, hasStorage: siblings.remoteStorage != nil)
+        }
         if image.leader == core.nodeID, core.peerView.honorsDemotions {
             assignment.barredReplicas = core.metadata.barredReplicas(of: image, minimum: configured)
         }

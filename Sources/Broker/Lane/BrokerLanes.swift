@@ -12,8 +12,11 @@ final class BrokerLanes: @unchecked Sendable {
     let transfers = ReplicaTransfers()
     let transportLanes: [Lane]
     let topicNumbers = TopicNumbers()
+    /// Nil without tiered storage.
+    let remoteStorage: RemoteStorage?
 
-    init(_ lanes: [Lane]) {
+    init(_ lanes: [Lane], remoteStorage: RemoteStorage? = nil) {
+        self.remoteStorage = remoteStorage
         transportLanes = lanes
         startPlacement = PartitionPlacement(laneCount: lanes.count)
         all.reserveCapacity(lanes.count)

@@ -64,6 +64,7 @@ public struct NodeMetrics: Sendable {
         writeRequests(&writer)
         writeTopics(&writer)
         writeLogs(&writer)
+        RemoteFigures.write(lanes.map(\.remote), topics: topics, to: &writer)
         writeReplication(&writer)
         writeGroups(&writer)
         writeController(&writer)
@@ -110,6 +111,7 @@ struct LaneSample: Sendable {
     let syncTimes: [(path: String, times: HistogramTable)]
     let journals: [(path: String, statistics: JournalStatistics)]
     let inSyncChanges: InSyncChanges
+    let remote: RemoteFigures
     let lostRecordCount: Int
     let groupCount: Int
     let memberCount: Int
@@ -122,6 +124,7 @@ struct LaneSample: Sendable {
         syncTimes = lane.logLane.syncTimes
         journals = lane.logLane.journalStatistics
         inSyncChanges = lane.core.replicas.inSyncChanges
+        remote = RemoteFigures(lane)
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
         let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }

@@ -75,6 +75,7 @@ public final class BrokerNode: @unchecked Sendable {
         self.configuration = configuration
         self.logger = logger
         self.gaveUp = gaveUp
+        let remoteStorage = try RemoteStorage.open(configuration, logger: logger)
         do {
             group = try LaneGroup(
                 configuration.laneSettings, longestFrame: configuration.transport.maximumFrameByteCount,
@@ -93,7 +94,7 @@ public final class BrokerNode: @unchecked Sendable {
             copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-            }, journalOptions: JournalOptions(laneCount: group.lanes.count))
+            }, journalOptions: JournalOptions(laneCount: group.lanes.count), remoteStorage: remoteStorage)
         self.workers = workers
         self.monitorPause = monitorPause
         resolver = platform.resolver

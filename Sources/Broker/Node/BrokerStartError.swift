@@ -9,6 +9,8 @@ public enum BrokerStartError: Error, CustomStringConvertible {
     case listener(name: String, address: String, holder: String?, IOError)
     case unresolved(host: String, IOError)
     case system(IOError)
+    /// The store of tiered storage refuses this node, or its settings are wrong.
+    case objectStore(String)
     case metadata(ControllerError)
 
     public var description: String {
@@ -19,6 +21,7 @@ public enum BrokerStartError: Error, CustomStringConvertible {
                 + (holder.map { "; \($0) listens there" } ?? "")
                 + (error.errno == .addressInUse ? "; stop it, or choose another port with --listen" : "")
         case .unresolved(let host, let error): "the host \(host) of a listener is not known: \(error)"
+        case .objectStore(let reason): "tiered storage cannot be used: \(reason)"
         case .system(let error): "\(error)"
         case .metadata(let error): "\(error)"
         }

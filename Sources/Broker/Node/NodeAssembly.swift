@@ -31,6 +31,7 @@ final class NodeAssembly: @unchecked Sendable {
             LeaseService.self,
             NodeTLSWatch.self,
             LoadSampler.self,
+            TieringService.self,
             TelemetryService.self,
             ConsumerLagReader.self,
             HistoryService.self,
@@ -54,6 +55,8 @@ final class NodeAssembly: @unchecked Sendable {
         let journalOptions: JournalOptions
         /// Nil: `workers` do the reads.
         var coldReader: ColdReader?
+        /// Nil without tiered storage.
+        var remoteStorage: RemoteStorage?
     }
 
     let configuration: BrokerConfiguration
@@ -89,7 +92,7 @@ final class NodeAssembly: @unchecked Sendable {
         } catch {
             throw .directories(error)
         }
-        lanes = BrokerLanes(platform.lanes)
+        lanes = BrokerLanes(platform.lanes, remoteStorage: platform.remoteStorage)
         controller = ControllerAccess(platform.lanes)
         settings = NodeSettings(
             configuration, copier: platform.copier,

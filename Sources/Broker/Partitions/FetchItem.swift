@@ -44,6 +44,12 @@ struct FetchAnswer: Sendable {
         logStartOffset = log.logStartOffset
     }
 
+    /// Without records, for a consumer, whose log starts in tiered storage.
+    init(forConsumerOf log: PartitionLog) {
+        self.init(log)
+        logStartOffset = log.earliestOffset
+    }
+
     /// The reader has records that this log does not have.
     init(_ diverging: DivergingEpoch, _ log: PartitionLog) {
         self.init(log)
@@ -128,6 +134,13 @@ final class FetchItem: @unchecked Sendable {
         answer.byteCount = read.slice?.byteCount ?? 0
         answer.isBackfill = read.slice?.isBackfill ?? false
         values.slice = read.slice
+    }
+
+    /// Replaces all that was found with records from tiered storage.
+    func setRemoteRecords(_ slice: LogSlice?, of log: PartitionLog) {
+        setAnswer(FetchAnswer(forConsumerOf: log))
+        answer.byteCount = slice?.byteCount ?? 0
+        values.slice = slice
     }
 
     /// The response has no room for the records.

@@ -46,6 +46,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         var postponedByteCount = 0
         /// The bytes in the current read that were loaded from the disk.
         var backfillByteCount = 0
+        /// Whether a read has found records in tiered storage.
+        var hasRemoteRecords = false
     }
 
     /// The room that is left in the response for one partition.
@@ -163,7 +165,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             yield.add(item)
         }
         // The budget, not a lack of records, keeps a backfill's response small.
-        if fetch.backfillByteCount > 0 { yield.isUrgent = true }
+        if fetch.backfillByteCount > 0 || fetch.hasRemoteRecords { yield.isUrgent = true }
         fetch.yield = yield
         fetch.isFirstRead = false
         let isShort = fetch.mayWait && yield.byteCount < fetch.options.minimumByteCount
@@ -205,7 +207,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             let preferred = owner.core.preferredReplica(
                 of: leader, for: consumer, from: item.asked.fetchOffset)
         else { return false }
-        item.setAnswer(FetchAnswer(leader.log))
+        item.setAnswer(FetchAnswer(forConsumerOf: leader.log))
         item.answer.preferredReplica = preferred
         return true
     }
@@ -275,7 +277,9 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             try search(item, in: replica, limit: limit, owner.core.coldReads.access)
             if !owner.coldFetches.isEmpty { owner.coldFetches.forget(place(of: item)) }
         } catch {
-            guard case .log(_, .notInMemory(let read)) = error else { throw error }
+            guard case .log(_, .notInMemory(let read)) = error else {
+                return try readRemote(item, from: replica, limit: limit, room, after: error)
+            }
             guard try mustBlock(item, for: read, room) else { return postpone(item, of: replica) }
             try search(item, in: replica, limit: limit, .blocking)
         }
@@ -366,7 +370,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
 
     /// Answers without records. In a session the partition moves ahead of those that were served.
     private func postpone(_ item: FetchItem, of replica: any ReadableReplica) {
-        item.setAnswer(FetchAnswer(replica.log))
+        item.setAnswer(
+            fetch.options.replica == nil ? FetchAnswer(forConsumerOf: replica.log) : FetchAnswer(replica.log))
         item.answer.isCold = true
         item.answer.isCrowdedOut = true
         if fetch.options.wantsAborted { item.abortedTransactions = [] }
@@ -383,6 +388,31 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         }
         fetch.backfillByteCount = total
         owner.core.coldReads.continueBackfill(of: log, with: slice)
+    }
+
+    /// Serves a consumer whose offset is below the local log from tiered storage. Rethrows other errors.
+    @inline(never)
+    private func readRemote(
+        _ item: FetchItem, from replica: any ReadableReplica, limit: Int, _ room: Room,
+        after error: ReplicaError
+    ) throws(ReplicaError) {
+        guard case .log(_, .offsetOutOfRange(let offset, let start, _)) = error, offset < start,
+            fetch.options.replica == nil, replica.log.isTiered
+        else { throw error }
+        let records = try RemoteReads.read(
+            replica, on: owner, from: offset, maximumByteCount: limit, for: self, wake: wakeFromOwner)
+        guard let records else { return postpone(item, of: replica) }
+        item.setRemoteRecords(records.slice, of: replica.log)
+        if fetch.options.wantsAborted {
+            item.abortedTransactions = records.abortedTransactions.map {
+                FetchResponse.AbortedTransaction(producerID: $0.producerID, firstOffset: $0.firstOffset)
+            }
+        }
+        item.answer.isCrowdedOut = !room.isFirst && limit < Int(item.asked.maxBytes)
+        item.answer.topicNumber = replica.topicNumber
+        if !room.isFirst && item.answer.byteCount > limit { item.dropRecords() }
+        // More records follow the chunk, so waiting for `fetch.min.bytes` would gain nothing.
+        if item.answer.byteCount > 0 { fetch.hasRemoteRecords = true }
     }
 
     // MARK: Waiting at the partitions

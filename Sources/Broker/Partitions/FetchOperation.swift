@@ -239,7 +239,7 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
     private func failColdItems() {
         for item in items where item.answer.isCold {
             item.setAnswer(FetchAnswer(.kafkaStorageError))
-            item.reason = "the disk has not delivered the records within \(Self.loadMilliseconds) ms"
+            item.reason = "disk or bucket has not delivered the records within \(Self.loadMilliseconds) ms"
         }
     }
 

@@ -165,7 +165,7 @@ final class ProduceLaneBatch: ProduceWaiter, @unchecked Sendable {
     ) throws(ReplicaError) {
         let appended = try leader.append(
             records, acks: produce.options.acks, options: appendOptions, waiter: self, part: index)
-        parts[index].setAnswer(ProduceAnswer(appended.result, logStartOffset: leader.log.logStartOffset))
+        parts[index].setAnswer(ProduceAnswer(appended.result, logStartOffset: leader.log.earliestOffset))
         if !appended.result.isDuplicate {
             owner.core.metrics.noteAppend(
                 topic: leader.topicNumber,

@@ -9,12 +9,15 @@ struct ReplicaSettings {
     let minimumInSyncReplicas: Int
     let throttledLeaders: [ThrottledReplica]
     let throttledFollowers: [ThrottledReplica]
+    /// Nil unless the topic has `remote.storage.enable`.
+    let localRetention: RetentionLimits?
 
     init(_ values: TopicSettingValues) {
         log = values.logConfiguration
         minimumInSyncReplicas = values[TopicSettings.minimumInSyncReplicas]
         throttledLeaders = values[TopicSettings.leaderThrottledReplicas]
         throttledFollowers = values[TopicSettings.followerThrottledReplicas]
+        localRetention = values[TopicSettings.remoteStorageEnable] ? values.localRetention : nil
     }
 }
 
@@ -61,6 +64,16 @@ extension TopicSettingValues {
         result.preallocatesSegments =
             self[TopicSettings.preallocateSegments] || self[TopicSettings.preallocate]
         return result
+    }
+
+    fileprivate var localRetention: RetentionLimits {
+        func limit(_ local: TopicSetting<Int64>, _ total: TopicSetting<Int64>) -> Int64 {
+            self[local] == Self.sameAsTotalRetention ? self[total] : self[local]
+        }
+        return RetentionLimits(
+            milliseconds: limit(
+                TopicSettings.localRetentionMilliseconds, TopicSettings.retentionMilliseconds),
+            byteCount: limit(TopicSettings.localRetentionBytes, TopicSettings.retentionBytes))
     }
 
     /// Nil: as producers send their batches.

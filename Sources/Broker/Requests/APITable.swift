@@ -74,7 +74,7 @@ final class APITable: Sendable {
         + OffsetHandlers.served + ProducerIDHandler.served + CoordinatorHandler.served
         + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
         + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served
-        + QuorumHandler.served + QuorumMemberHandlers.served
+        + QuorumHandler.served + QuorumMemberHandlers.served + CommitRemoteLog.served
         + MembershipHandlers.served + ControllerRegistrationHandlers.served + EnvelopeHandler.served
         + DelegationTokenHandlers.served + CredentialHandlers.served + AccessControlHandlers.served
 

@@ -48,7 +48,7 @@ public final class GroupMachine: CoordinatorMachine {
     }
 
     /// Calls `body` for each committed offset of each group, in no particular order.
-    public func forEachOffset(_ body: (OffsetKey, Offset) -> Void) { offsets.forEach(body) }
+    public func forEachOffset(_ body: (OffsetKey, CommittedOffset) -> Void) { offsets.forEach(body) }
 
     // MARK: Records
 

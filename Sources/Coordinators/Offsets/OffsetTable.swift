@@ -41,11 +41,11 @@ struct OffsetTable {
     func topics(of group: String) -> Topics { groups[group] ?? [:] }
 
     /// Calls `body` for each committed offset, in no particular order. Pending offsets are not included.
-    func forEach(_ body: (OffsetKey, Offset) -> Void) {
+    func forEach(_ body: (OffsetKey, CommittedOffset) -> Void) {
         for (group, topics) in groups {
             for (topic, partitions) in topics {
                 for (partition, committed) in partitions {
-                    body(OffsetKey(group: group, topic: topic, partition: partition), committed.offset)
+                    body(OffsetKey(group: group, topic: topic, partition: partition), committed)
                 }
             }
         }

@@ -184,7 +184,8 @@ private enum ConfigurationPlan {
                 if let problem = context.policy.rules.problem(resource, settings) {
                     throw CommandRefusal(.invalidConfig, problem)
                 }
-                let new = difference(resource, current, settings)
+                var new = difference(resource, current, settings)
+                new += try TieringRules.records(changing: resource, to: settings, image)
                 try context.checkCount(records.count + new.count)
                 records += new
                 outcomes.append(ConfigurationOutcome(resource: resource, refusal: nil))

@@ -126,6 +126,9 @@ public struct CreateTopics: MutatingCommand {
     ) throws(CommandRefusal) -> CreatedTopic {
         try checkName(topic.name, draft)
         let settings = try checkedSettings(topic, context.policy)
+        if let folder = TieringRules.restoredFolder(settings) {
+            try TieringRules.checkUnused(folder, draft.image)
+        }
         let assignments = try assignments(topic, draft.image, &placer, context)
         let id = context.newTopicID(draft.image.topics)
         var records: [MetadataRecord] = [.topic(TopicRecord(name: topic.name, topicID: id))]

@@ -1,0 +1,113 @@
+internal import Base
+internal import ClusterMetadata
+internal import Coordinators
+internal import LogStorage
+internal import RaftController
+internal import RecordFormat
+internal import RemoteLog
+internal import Replication
+internal import Settings
+internal import Transport
+
+/// Copies topics, their settings and group offsets to the bucket when they have changed, for a restore.
+final class BucketDescriber {
+    private let core: LaneCore
+    private let storage: RemoteStorage
+    /// Whether the topics may differ from `topics`.
+    private var hasChanges = true
+    private var isWritingTopics = false
+    /// As this broker has written them last.
+    private var topics: [ClusterDescription.Topic]?
+    private var folderCount = 0
+    /// The ends of the partitions of `__consumer_offsets` when their offsets were written.
+    private var writtenEnds: [Int32: Offset] = [:]
+    private var runningGroupCount = 0
+    private var nextGroupsMoment: UInt64 = 0
+
+    private static let topicsOperation = "description of topics"
+
+    init(_ core: LaneCore, _ storage: RemoteStorage) {
+        self.core = core
+        self.storage = storage
+    }
+
+    func noteChange(_ delta: MetadataDelta) {
+        let count = core.metadata.remoteLogs.folders.count
+        if count != folderCount || !delta.topics.isEmpty || !delta.deletedTopics.isEmpty
+            || !delta.configurations.isEmpty
+        {
+            hasChanges = true
+        }
+        folderCount = count
+    }
+
+    func describeTopics(isInCharge: Bool) {
+        guard isInCharge else {
+            (topics, hasChanges) = (nil, true)
+            storage.failures.forget(Self.topicsOperation)
+            return
+        }
+        guard hasChanges, !isWritingTopics, let archive = core.metadata.remoteLogs.archive else { return }
+        (hasChanges, isWritingTopics) = (false, true)
+        let (image, offset, clusterID, written) = (core.metadata, core.metadataOffset, core.clusterID, topics)
+        let now = core.lane.timeSource.wallClockMilliseconds()
+        storage.run(.upkeep, for: core.lane) { storage -> [ClusterDescription.Topic] in
+            let description = ClusterDescription(
+                archive: archive, clusterID: clusterID, writtenMilliseconds: now,
+                topics: Self.topics(in: image))
+            if description.topics != written { try storage.writer.publish(description, at: offset) }
+            return description.topics
+        } then: { [self] result in
+            isWritingTopics = false
+            topics = try? result.get()
+            if topics == nil { hasChanges = true }
+            storage.failures.note(Self.topicsOperation, result, now: core.monotonicTime)
+        }
+    }
+
+    private static func topics(in image: MetadataImage) -> [ClusterDescription.Topic] {
+        image.topics.sortedByName.compactMap { topic -> ClusterDescription.Topic? in
+            guard !InternalTopics.contains(topic.name), let first = topic.partitions.first else { return nil }
+            var settings = image.configurations[.topic(topic.name)]
+            let folder = image.remoteLogs.folders[topic.id] ?? TieringRules.restoredFolder(settings)
+            settings[TopicSettings.remoteRestoreFolder.name] = nil
+            return ClusterDescription.Topic(
+                name: topic.name, id: topic.id, partitionCount: Int32(topic.partitions.count),
+                replicationFactor: Int16(clamping: first.replicas.count - first.removingReplicas.count),
+                settings: settings, folder: folder)
+        }
+    }
+
+    /// Writes the offsets of the groups that this lane coordinates.
+    func describeGroups(_ groups: GroupService) {
+        guard runningGroupCount == 0, core.lane.now >= nextGroupsMoment,
+            let archive = core.metadata.remoteLogs.archive
+        else { return }
+        nextGroupsMoment = core.lane.moment(
+            afterMilliseconds: core.settings[BrokerSettings.remoteDescribeMilliseconds])
+        for (number, machine) in groups.shards.activeMachinesByPartition {
+            let partition = TopicPartition(topic: InternalTopic.consumerOffsets.name, partition: number)
+            guard let leader = try? core.leader(of: partition) else { continue }
+            let (epoch, end) = (leader.leaderEpoch, leader.log.logEndOffset)
+            if end == writtenEnds[number, default: .zero] { continue }
+            var offsets = GroupOffsets()
+            machine.forEachOffset { key, value in
+                offsets.all.append(
+                    GroupOffset(
+                        group: key.group, topic: key.topic, partition: key.partition, offset: value.offset,
+                        metadata: value.metadata))
+            }
+            // The offsets of a transaction count only once its marker is committed.
+            let isSettled = leader.log.highWatermark == end
+            let version = leader.log.highWatermark
+            runningGroupCount += 1
+            storage.run(.upkeep, for: core.lane) { [offsets] in
+                try $0.writer.publish(offsets, archive: archive, partition: number, epoch: epoch, at: version)
+            } then: { [self] result in
+                runningGroupCount -= 1
+                if isSettled, case .success = result { writtenEnds[number] = end }
+                storage.failures.note("description of groups", result, now: core.monotonicTime)
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+public import LogStorage
+public import ObjectStore
+public import RecordFormat
+public import SystemIO
+
+/// Reads and verifies the objects of tiered storage. Every call waits for the store.
+public struct BucketReader: Sendable {
+    private let store: any ObjectStore
+
+    /// Enough for a manifest of five million segments.
+    private static let maximumObjectByteCount = 256 << 20
+    /// A running cluster may replace the newest version between the listing and the download.
+    private static let attemptLimit = 5
+
+    public init(_ store: any ObjectStore) { self.store = store }
+
+    // MARK: Descriptions
+
+    /// The clusters that have used the bucket, the one with the newest description first.
+    public func clusters() throws(ObjectStoreError) -> [ClusterDescription] {
+        var found: [ClusterDescription] = []
+        for prefix in try folders(below: ArchiveKeys.root) where prefix.hasSuffix("/topics/") {
+            if let description: ClusterDescription = try newest(in: prefix) { found.append(description) }
+        }
+        return found.sorted { $0.writtenMilliseconds > $1.writtenMilliseconds }
+    }
+
+    /// The offsets of all groups of a cluster.
+    public func groupOffsets(archive: String) throws(ObjectStoreError) -> [GroupOffset] {
+        var found: [GroupOffset] = []
+        for prefix in try folders(below: ArchiveKeys(archive: archive).groupsPrefix) {
+            if let offsets: GroupOffsets = try newest(in: prefix) { found += offsets.all }
+        }
+        return found
+    }
+
+    /// Nil if no leader has written one.
+    public func manifest(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest? {
+        try newest(in: keys.manifestPrefix)
+    }
+
+    /// The manifest to restore: an empty one if only other partitions of the topic have one.
+    public func manifestToRestore(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest {
+        if let manifest = try manifest(of: keys) { return manifest }
+        if try !store.listAll(prefix: keys.topicManifestPrefix).isEmpty { return RemoteManifest() }
+        throw ObjectStoreError(
+            .notFound,
+            "\(store.url) has nothing in \(keys.topicManifestPrefix); set dmq.remote.storage.url to the bucket "
+                + "of the restore, or delete the topic")
+    }
+
+    private func folders(below prefix: String) throws(ObjectStoreError) -> [String] {
+        var folders: [String] = []
+        for object in try store.listAll(prefix: prefix) {
+            guard let slash = object.key.lastIndex(of: "/") else { continue }
+            let folder = String(object.key[...slash])
+            if folders.last != folder { folders.append(folder) }
+        }
+        return folders
+    }
+
+    private func newest<Value: BucketFormat>(in prefix: String, attempt: Int = 1) throws(ObjectStoreError)
+        -> Value?
+    {
+        guard let key = try store.versions(in: prefix).last else { return nil }
+        let bytes: [UInt8]
+        do {
+            bytes = try store.get(key, maximumByteCount: Self.maximumObjectByteCount)
+        } catch {
+            guard error.kind == .notFound, attempt < Self.attemptLimit else { throw error }
+            return try newest(in: prefix, attempt: attempt + 1)
+        }
+        guard let value = Value(decoding: bytes) else { throw damage(key, "its checksum or format is wrong") }
+        return value
+    }
+
+    // MARK: Segments
+
+    /// Downloads the end of a segment's object.
+    public func index(of segment: RemoteSegment, _ keys: PartitionKeys) throws(ObjectStoreError)
+        -> SegmentIndex
+    {
+        let (key, buffer) = (keys.key(of: segment), IOBuffer(byteCount: Int(segment.indexByteCount)))
+        let count = try store.read(key, at: segment.byteCount, into: BufferSlice(buffer))
+        guard let index = SegmentIndex(decoding: [UInt8](copying: buffer.bytes(0..<count))),
+            index.nonce == segment.nonce, index.byteCount == segment.byteCount
+        else { throw damage(key, "the checksum or format of its index is wrong") }
+        return index
+    }
+
+    /// Downloads the batches of a chunk.
+    /// - Parameter pool: provides the memory, if given.
+    public func read(
+        _ chunk: SegmentIndex.Chunk, of segment: RemoteSegment, _ keys: PartitionKeys, pool: BufferPool? = nil
+    ) throws(ObjectStoreError) -> BufferSlice {
+        let buffer = pool?.takeAlways(byteCount: chunk.byteCount) ?? IOBuffer(byteCount: chunk.byteCount)
+        let (key, batches) = (keys.key(of: segment), BufferSlice(buffer, 0..<chunk.byteCount))
+        guard try store.read(key, at: chunk.position, into: batches) == chunk.byteCount,
+            CRC32C.checksum(batches.bytes) == chunk.checksum
+        else {
+            throw damage(key, "the checksum of the \(chunk.byteCount) bytes at \(chunk.position) is wrong")
+        }
+        return batches
+    }
+
+    /// Finds the batches in a chunk that `read` has returned.
+    public func table(
+        of batches: BufferSlice, _ chunk: SegmentIndex.Chunk, of segment: RemoteSegment, _ keys: PartitionKeys
+    ) throws(ObjectStoreError) -> BatchTable {
+        if let table = BatchTable(batches, of: chunk) { return table }
+        throw damage(keys.key(of: segment), "the batches at \(chunk.position) do not match the index")
+    }
+
+    /// The first record with a timestamp of at least `timestamp`, in the segments that begin below `end`.
+    public func search(
+        for timestamp: Timestamp, below end: Offset, in manifest: RemoteManifest, _ keys: PartitionKeys
+    ) throws(ObjectStoreError) -> (record: TimestampOffset, leaderEpoch: LeaderEpoch)? {
+        let decompressor = Decompressor()
+        for segment in manifest
+        where segment.startOffset < end && segment.newestMilliseconds >= timestamp.rawValue {
+            for chunk in try index(of: segment, keys).chunks
+            where chunk.largestTimestamp >= timestamp && chunk.endOffset > manifest.startOffset {
+                let batches = try read(chunk, of: segment, keys)
+                let table = try table(of: batches, chunk, of: segment, keys)
+                var offset = manifest.startOffset
+                while offset < chunk.endOffset {
+                    let (positions, nextOffset) = table.batches(from: offset, byteCount: 0)
+                    let batch = batches.bytes.extracting(positions)
+                    do throws(RecordBatchError) {
+                        let header = try RecordBatchHeader(parsing: batch)
+                        if header.maxTimestamp >= timestamp,
+                            let record = try TimestampOffset.first(
+                                in: batch, header, atOrAfter: timestamp, from: offset, decompressor)
+                        {
+                            return (record, header.partitionLeaderEpoch)
+                        }
+                    } catch {
+                        throw damage(keys.key(of: segment), "\(error)")
+                    }
+                    offset = nextOffset
+                }
+            }
+        }
+        return nil
+    }
+
+    private func damage(_ key: String, _ reason: String) -> ObjectStoreError {
+        ObjectStoreError(.damaged, "\(key) in \(store.url) is damaged, or from a newer release: \(reason)")
+    }
+}
+
+extension ObjectStore {
+    /// The keys in a folder that `versionName` has made, oldest first.
+    func versions(in prefix: String) throws(ObjectStoreError) -> [String] {
+        let length = prefix.utf8.count + versionName(0, 0).utf8.count
+        return try listAll(prefix: prefix).map(\.key).filter { key in
+            key.utf8.count == length && key.dropFirst(prefix.count).allSatisfy { $0.isNumber || $0 == "-" }
+        }
+    }
+}
