@@ -83,9 +83,11 @@ let moduleRules: [ModuleRule] = [
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule(
-        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+        "RemoteLog", level: 4,
+        ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
     ModuleRule(
-        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+        "Mirror", level: 4,
+        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
