@@ -1,6 +1,6 @@
 internal import ClusterTools
 internal import ObjectStore
-import RecordFormat
+public import RecordFormat
 internal import RemoteLog
 public import Settings
 internal import TextFormats
