@@ -317,7 +317,8 @@ let package = Package(
                 "ClusterRules",
             ]),
         tests(
-            "RemoteLogTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"]),
+            "RemoteLogTests",
+            ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(

@@ -17,21 +17,52 @@ public struct BucketReader: Sendable {
     // MARK: Descriptions
 
     /// The clusters that have used the bucket, the one with the newest description first.
-    public func clusters() throws(ObjectStoreError) -> [ClusterDescription] {
-        var found: [ClusterDescription] = []
-        for prefix in try folders(below: ArchiveKeys.root) where prefix.hasSuffix("/topics/") {
-            if let description: ClusterDescription = try newest(in: prefix) { found.append(description) }
-        }
+    /// - Parameter skipping: takes the errors of damaged objects, which are thrown without it.
+    public func clusters(skipping: ((ObjectStoreError) -> Void)? = nil) throws(ObjectStoreError)
+        -> [ClusterDescription]
+    {
+        let prefixes = try folders(below: ArchiveKeys.root).filter { $0.hasSuffix("/topics/") }
+        let found: [ClusterDescription] = try newest(inEach: prefixes, skipping)
         return found.sorted { $0.writtenMilliseconds > $1.writtenMilliseconds }
     }
 
     /// The offsets of all groups of a cluster.
-    public func groupOffsets(archive: String) throws(ObjectStoreError) -> [GroupOffset] {
-        var found: [GroupOffset] = []
-        for prefix in try folders(below: ArchiveKeys(archive: archive).groupsPrefix) {
-            if let offsets: GroupOffsets = try newest(in: prefix) { found += offsets.all }
+    /// - Parameter skipping: as for `clusters`.
+    public func groupOffsets(archive: String, skipping: ((ObjectStoreError) -> Void)? = nil)
+        throws(ObjectStoreError) -> [GroupOffset]
+    {
+        let prefixes = try folders(below: ArchiveKeys(archive: archive).groupsPrefix)
+        let found: [GroupOffsets] = try newest(inEach: prefixes, skipping)
+        return found.flatMap(\.all)
+    }
+
+    private func newest<Value: BucketFormat>(
+        inEach prefixes: [String], _ skipping: ((ObjectStoreError) -> Void)?
+    ) throws(ObjectStoreError) -> [Value] {
+        var found: [Value] = []
+        for prefix in prefixes {
+            do {
+                if let value: Value = try newest(in: prefix) { found.append(value) }
+            } catch {
+                guard error.kind == .damaged, let skipping else { throw error }
+                skipping(error)
+            }
         }
         return found
+    }
+
+    /// Makes sure that the other brokers use this store: it has the partition's last segment, or before the
+    /// first one the cluster's description. An upload to any other place would be lost with the next leader.
+    /// - Throws: `notFound` if it has not.
+    public func checkShared(_ manifest: RemoteManifest, _ keys: PartitionKeys, archive: String)
+        throws(ObjectStoreError)
+    {
+        let prefix = manifest.last.map(keys.key(of:)) ?? ArchiveKeys(archive: archive).topicsPrefix
+        if try !store.listAll(prefix: prefix).isEmpty { return }
+        throw ObjectStoreError(
+            .notFound,
+            "\(store.url) lacks \(prefix); give all brokers the same dmq.remote.storage.url, which for "
+                + "file:// must be a shared folder; if the object is lost, delete the records up to its end")
     }
 
     /// Nil if no leader has written one.
@@ -42,6 +73,10 @@ public struct BucketReader: Sendable {
     /// The manifest to restore: an empty one if only other partitions of the topic have one.
     public func manifestToRestore(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest {
         if let manifest = try manifest(of: keys) { return manifest }
+        // The segments would otherwise count as leftovers, and be deleted.
+        if try !store.listAll(prefix: keys.segmentPrefix).isEmpty {
+            throw damage(keys.manifestPrefix, "the partition has segments, but no manifest")
+        }
         if try !store.listAll(prefix: keys.topicManifestPrefix).isEmpty { return RemoteManifest() }
         throw ObjectStoreError(
             .notFound,

@@ -37,17 +37,24 @@ public struct BucketWriter: Sendable {
     // MARK: Descriptions
 
     /// Copies a committed manifest to the bucket, unless a later one is in it.
-    /// - Throws: `refused` if another cluster has restored the partition.
     public func publish(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError) {
+        let key = keys.manifestPrefix + versionName(manifest.generation, manifest.revision)
+        try replace(try checkOwnership(manifest, keys), with: manifest, at: key)
+    }
+
+    /// - Returns: the keys of the partition's manifests.
+    /// - Throws: `refused` if another cluster has restored the partition.
+    @discardableResult
+    public func checkOwnership(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError)
+        -> [String]
+    {
         guard let known = try ownManifests(manifest, keys) else {
             throw ObjectStoreError(
                 .refused,
                 "another cluster has restored \(keys.segmentPrefix) in \(store.url) and owns it now; delete the "
                     + "topic here, or switch its tiering off, which leaves those objects alone")
         }
-        try replace(
-            known, with: manifest,
-            at: keys.manifestPrefix + versionName(manifest.generation, manifest.revision))
+        return known
     }
 
     /// Stores the topics that a cluster has at an offset of its metadata log.

@@ -15,7 +15,7 @@ public struct ClusterDescription: Equatable, Sendable {
         public var id: TopicID
         public var partitionCount: Int32
         public var replicationFactor: Int16
-        /// Those that are set on the topic itself.
+        /// Its own, and for a tiered topic the retention that it has from the brokers' settings.
         public var settings: [String: String]
         /// Nil if the bucket has none of its records.
         public var folder: String?

@@ -86,6 +86,8 @@ public struct TieringMachine: Sendable {
 
     /// A failed upload may have read a whole segment, so attempts become rarer.
     private static let longestRestCount = 6
+    /// A manifest is written whole, so a large one rests a tick for each of this many segments.
+    private static let segmentsPerRest = 1024
     /// The segments of one commit in a restore: 128 KiB in the metadata log.
     static let restoreLength = 2048
 
@@ -130,7 +132,10 @@ public struct TieringMachine: Sendable {
         switch (step, outcome) {
         case (_, .uploaded(let segment)): uploaded = segment
         case (_, .loaded(let manifest)): source = manifest
-        case (.publish(let manifest), _): published = manifest
+        case (.publish(let manifest), _):
+            published = manifest
+            progress[.manifest] = Progress(
+                restCount: min(manifest.count / Self.segmentsPerRest, Self.longestRestCount))
         case (.sweep, _): plannedSweep = nil
         // The log may have put it off.
         case (.roll, _), (.upload, _): progress[step.activity] = Progress(restCount: 1)

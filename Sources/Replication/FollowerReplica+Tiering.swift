@@ -16,6 +16,16 @@ struct TierSkip {
 }
 
 extension FollowerReplica {
+    /// Where the log starts if the leader's starts at `start`. A tiered replica keeps to its own local
+    /// retention, unless it is out of sync: the leader could not tell whether its earlier records are right.
+    @inline(never)
+    func ownStart(following start: Offset) -> Offset {
+        guard let tier = log.configuration.remoteTier, let nodeID = fetcher?.context.nodeID,
+            assignment.inSyncReplicas.contains(nodeID)
+        else { return start }
+        return min(start, tier.startOffset)
+    }
+
     /// Whether the follower ignores an answer of its leader, because it is about to skip.
     @inline(never)
     func awaitsSkip(after fetched: FetchedPartition, _ context: ReplicaContext, _ now: Duration) -> Bool {

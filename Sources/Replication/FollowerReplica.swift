@@ -151,7 +151,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if log.highWatermark != before { wakeConsumers() }
         let start = min(leaderOffsets.logStart, log.highWatermark)
         // Fails where the disk does, and that ends the use of the log anyway.
-        if start > log.logStartOffset { try? log.advanceLogStart(to: start) }
+        if start > log.logStartOffset { try? log.advanceLogStart(to: ownStart(following: start)) }
     }
 
     // MARK: Answers of the leader

@@ -17,7 +17,7 @@ internal import RecordFormat
 final class ReplicaFetcher {
     /// Node ID of the leader.
     let leader: Int32
-    private let context: ReplicaContext
+    let context: ReplicaContext
     private var replicas = PartitionTable<FollowerReplica>()
     /// Replicas that may have changed since the last poll, some of which may have left.
     private var noted: [FollowerReplica] = []

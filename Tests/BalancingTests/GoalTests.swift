@@ -138,6 +138,20 @@ struct HealingTests {
         #expect(cluster.replicaCounts() == [0, 27, 27, 0, 27, 27])
     }
 
+    @Test func copiesOfTieredPartitionsCountOnlyTheirTails() {
+        var replica = LoadTable.Replica(
+            broker: 1, place: ReplicaPlace(), isMoving: false, byteCount: gibibyte)
+        replica.uploadedByteCount = gibibyte - mebibyte
+        var (entry, load) = (LoadTable.Entry(), PartitionLoad(byteCount: gibibyte))
+        entry.note(replica)
+        load.copyByteCount = entry.copyByteCount(leader: 1)
+        var cluster = ModelCluster(brokerCount: 4)
+        cluster.addTopic("tiered", partitions: 4) { _ in load }
+        cluster[broker: 1].drain = .toAnyBroker
+        cluster.settle()
+        #expect(cluster.history.map(\.byteCount).max() == mebibyte)
+    }
+
     @Test func brokersThatVanishedLongApartAreRestored() {
         var cluster = cluster()
         cluster.stop(1, minutesAgo: 600)

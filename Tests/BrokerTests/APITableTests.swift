@@ -57,6 +57,7 @@ extension APITable {
         .controllerRegistration: .cluster(.clusterAction), .unregisterController: .cluster(.alter),
         .brokerRegistration: .cluster(.clusterAction), .brokerHeartbeat: .cluster(.clusterAction),
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
+        .commitRemoteLog: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),
         .getTelemetrySubscriptions: .everyone, .pushTelemetry: .everyone, .coordinate: .cluster(.describe),
     ]

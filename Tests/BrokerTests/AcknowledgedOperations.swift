@@ -57,6 +57,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     /// Answered when their records are committed in the metadata log, as for `createTopics`; they need
     /// several nodes. The quorum's own requests have a simulation in RaftControllerTests.
     static let metadataCommands: Set<APIKey> = [
+        .commitRemoteLog,
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
         .assignReplicasToDirs, .balance,
         .brokerRegistration, .controllerRegistration, .unregisterController,

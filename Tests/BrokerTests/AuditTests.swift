@@ -22,6 +22,7 @@ import Testing
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .txnOffsetCommit, .saslHandshake, .saslAuthenticate,
         .getTelemetrySubscriptions, .pushTelemetry,
         // Between nodes.
+        .commitRemoteLog,
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
     ]

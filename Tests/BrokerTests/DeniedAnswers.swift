@@ -63,6 +63,7 @@ let deniedAnswers: [APIKey: String?] = [
     .balance: "errorCode=31", .reportLoad: "errorCode=31",
 
     // Between nodes.
+    .commitRemoteLog: "errorCode=31",
     .alterPartition: "errorCode=31", .assignReplicasToDirs: "errorCode=31", .updateRaftVoter: "errorCode=31",
     .vote: "errorCode=31", .beginQuorumEpoch: "errorCode=31", .endQuorumEpoch: "errorCode=31",
     .fetchSnapshot: "errorCode=31", .brokerRegistration: "errorCode=31",

@@ -23,6 +23,7 @@ extension SampleRequests {
             ReportLoadRequest(
                 brokerID: 7, directories: [.init()], topics: [.init(topicID: topicID, partitions: [.init()])])
         }
+        try visitAll(visitor) { _ in CommitRemoteLogRequest(brokerID: 7, topicID: topicID) }
         try visitAll(visitor) { _ in
             AlterPartitionRequest(brokerID: 7, topics: [.init(topicID: topicID, partitions: [.init()])])
         }

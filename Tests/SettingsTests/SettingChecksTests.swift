@@ -26,14 +26,14 @@ struct SettingChecksTests {
         #expect(try error([("min.compaction.lag.ms", "9")], broker: broker).description.contains(both))
         #expect(
             try error([("remote.storage.enable", "true")]).description
-                == "remote.storage.enable is not served: there is no tiered storage; remove the key")
+                .contains("set dmq.remote.storage.url"))
     }
 
     @Test("keys that do nothing are taken and not stored")
     func ignored() throws {
         let result = try TopicSettingValues.check(
             [
-                ("message.format.version", "2.8"), ("remote.storage.enable", "false"),
+                ("message.format.version", "2.8"), ("message.downconversion.enable", "false"),
                 ("segment.bytes", " 100 "),
             ], broker: SettingValues())
         #expect(result.values == ["segment.bytes": "100"] && result.warnings.count == 2)

@@ -102,7 +102,7 @@ struct SettingsFileTests {
             metric.reporters=a.B
             create.topic.policy.class.name=
             client.quota.callback.class=a.B
-            remote.log.storage.system.enable=true
+            remote.log.storage.manager.class.name=a.B
             log.message.timestamp.difference.max.ms=5
             quota.producer.default=5
             config.providers=env

@@ -194,7 +194,8 @@ let moduleRules: [ModuleRule] = [
         ], system: testing),
     ModuleRule(
         "RemoteLogTests", level: testLevel,
-        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"], system: testing),
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"],
+        system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],

@@ -63,8 +63,8 @@ enum LogDirectoryHandlers {
                 return result
             }
             var response = DescribeLogDirsResponse(results: results)
-            if context.version >= firstVersionWithTags, let storage = context.broker.siblings.remoteStorage {
-                response.unknownTaggedFields = storage.report(now: context.core.monotonicTime).fields
+            if context.version >= firstVersionWithTags, let report = RemoteStorageReport(of: context.broker) {
+                response.unknownTaggedFields = report.fields
             }
             context.respond(response)
         }

@@ -244,6 +244,7 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
         item.answer.hasDeletion =
             !fetch.isFirstRead && asked.logStartOffset >= .zero
             && asked.logStartOffset < item.answer.logStartOffset
+            && asked.logStartOffset < leader.log.earliestOffset
     }
 
     // MARK: Steps that all readers share

@@ -50,11 +50,11 @@ final class BucketDescriber {
         guard hasChanges, !isWritingTopics, let archive = core.metadata.remoteLogs.archive else { return }
         (hasChanges, isWritingTopics) = (false, true)
         let (image, offset, clusterID, written) = (core.metadata, core.metadataOffset, core.clusterID, topics)
-        let now = core.lane.timeSource.wallClockMilliseconds()
+        let (now, defaults) = (core.lane.timeSource.wallClockMilliseconds(), core.settings)
         storage.run(.upkeep, for: core.lane) { storage -> [ClusterDescription.Topic] in
             let description = ClusterDescription(
                 archive: archive, clusterID: clusterID, writtenMilliseconds: now,
-                topics: Self.topics(in: image))
+                topics: Self.topics(in: image, defaults))
             if description.topics != written { try storage.writer.publish(description, at: offset) }
             return description.topics
         } then: { [self] result in
@@ -65,12 +65,19 @@ final class BucketDescriber {
         }
     }
 
-    private static func topics(in image: MetadataImage) -> [ClusterDescription.Topic] {
+    private static func topics(in image: MetadataImage, _ defaults: SettingValues) -> [ClusterDescription
+        .Topic]
+    {
         image.topics.sortedByName.compactMap { topic -> ClusterDescription.Topic? in
             guard !InternalTopics.contains(topic.name), let first = topic.partitions.first else { return nil }
             var settings = image.configurations[.topic(topic.name)]
             let folder = image.remoteLogs.folders[topic.id] ?? TieringRules.restoredFolder(settings)
             settings[TopicSettings.remoteRestoreFolder.name] = nil
+            // A cluster with other defaults would delete records that this one keeps.
+            for limit in [TopicSettings.retentionMilliseconds, TopicSettings.retentionBytes]
+            where folder != nil && settings[limit.name] == nil && defaults[limit] != limit.defaultValue {
+                settings[limit.name] = String(defaults[limit])
+            }
             return ClusterDescription.Topic(
                 name: topic.name, id: topic.id, partitionCount: Int32(topic.partitions.count),
                 replicationFactor: Int16(clamping: first.replicas.count - first.removingReplicas.count),

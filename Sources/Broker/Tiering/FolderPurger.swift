@@ -36,12 +36,19 @@ final class FolderPurger {
         let image = core.metadata.remoteLogs
         if exchange(&hasChanges, with: false) {
             for id in image.logs.keys where image.folders[id.topicID] != id.folder && progress[id] == nil {
-                progress[id] = (0, 0)
+                let isLive = CommittedLog(id, core.metadata)?.manifest.phase == .live
+                progress[id] = (0, isLive ? core.lane.moment(afterMilliseconds: graceMilliseconds) : 0)
             }
         }
         progress = progress.filter { image.logs[$0.key] != nil }
         waiting = progress.filter { $0.value.dueMoment <= core.lane.now }.map(\.key)
         purgeNext()
+    }
+
+    private var graceMilliseconds: Int64 {
+        min(
+            core.settings[TopicSettings.fileDeleteDelayMilliseconds],
+            core.settings[BrokerSettings.remoteSweepMilliseconds])
     }
 
     private func purgeNext() {

@@ -34,6 +34,21 @@ extension RemoteLogReport {
     }
 }
 
+extension RemoteStorageReport {
+    /// Nil if neither the broker nor its cluster has tiered storage.
+    init?(of lane: BrokerLane) {
+        if let storage = lane.siblings.remoteStorage {
+            self = storage.report(now: lane.core.monotonicTime)
+            return
+        }
+        if lane.core.metadata.remoteLogs.folders.isEmpty { return nil }
+        self.init()
+        failure = "the cluster has tiered topics, but this broker has no dmq.remote.storage.url; set it"
+        failureMilliseconds = lane.core.lane.timeSource.wallClockMilliseconds().subtractingSaturated(
+            lane.core.metrics.startTime)
+    }
+}
+
 /// What one lane contributes to the metrics of tiered storage.
 struct RemoteFigures: Sendable {
     /// Of the partitions that it leads, each with the number of its topic.

@@ -28,6 +28,10 @@ final class TieredLeader {
     private var isAdvanceDue = false
     /// Workers read it to give up an upload.
     private let isActive = Locked(true)
+    /// Until then it is no failure that another broker has not described the cluster yet.
+    private let patienceEnd: UInt64
+
+    private static let patienceMilliseconds: Int64 = 60_000
 
     /// Nil unless the partition is tiered.
     init?(_ partition: TopicPartition, _ service: TieringService) {
@@ -39,6 +43,7 @@ final class TieredLeader {
         self.topicID = topicID
         self.service = service
         self.core = core
+        patienceEnd = core.lane.moment(afterMilliseconds: Self.patienceMilliseconds)
         machine = TieringMachine(leaderEpoch: image.leaderEpoch)
     }
 
@@ -163,13 +168,24 @@ final class TieredLeader {
     private func upload(_ source: ClosedSegment, from start: Offset, _ step: Step, _ keys: PartitionKeys) {
         let (epoch, nonce, clock) = (machine.leaderEpoch, SystemRandom.seed(), core.lane.timeSource)
         let chunkByteCount = core.settings[BrokerSettings.remoteChunkBytes]
+        let manifest = CommittedLog(partition, core.metadata)?.manifest ?? RemoteManifest()
+        let archive = core.metadata.remoteLogs.archive ?? ""
+        let awaitsDescription = manifest.isEmpty && core.lane.now < patienceEnd
         run(step, .uploads) { [isActive] storage in
             let isWanted = { isActive.withLock { $0 } }
             guard isWanted() else { return .done }
+            do throws(ObjectStoreError) {
+                try storage.reader.checkShared(manifest, keys, archive: archive)
+            } catch {
+                if error.kind == .notFound, awaitsDescription { return .done }
+                throw error
+            }
             let segment = try storage.writer.upload(
                 source, from: start, to: keys, leaderEpoch: epoch, nonce: nonce,
                 chunkByteCount: chunkByteCount,
                 pace: { storage.paceUpload($0, clock, isWanted: isWanted) })
+            // A cluster that has restored the partition meanwhile would delete the segment.
+            try storage.writer.checkOwnership(manifest, keys)
             return .uploaded(segment)
         }
     }

@@ -258,6 +258,9 @@ struct LiveRequest {
                     brokerID: 2, brokerEpoch: node.peerEpoch, currentMetadataOffset: Offset(1_000))
             },
             LiveRequest { node, _ in AllocateProducerIDsRequest(brokerID: 2, brokerEpoch: node.peerEpoch) },
+            LiveRequest(isAccepted: false) { node, _ in
+                CommitRemoteLogRequest(brokerID: 2, brokerEpoch: node.peerEpoch, topicID: node.eventsID)
+            },
             LiveRequest { node, _ in
                 let epoch = node.test.node.status()?.controller?.brokers[1]?.epoch ?? 0
                 return ReportLoadRequest(

@@ -34,7 +34,9 @@ final class ClusterOperator: SimulatedClient {
             topics: [
                 .init(
                     name: ClusterSimulation.topic, numPartitions: Int32(ClusterSimulation.partitionCount),
-                    replicationFactor: 3)
+                    replicationFactor: 3,
+                    configs: simulation.tiering == nil
+                        ? [] : [.init(name: "remote.storage.enable", value: "true")])
             ], timeoutMilliseconds: 500)
         ask(request, 5...5, of: anyNode) { [self] answer in
             let code = answer?.body.topics.first?.errorCode

@@ -24,6 +24,8 @@ final class ClusterSimulation {
     var isAtRest: () -> Bool = { true }
     /// What each node hosts.
     var services = NodeAssembly.services
+    /// Nil unless the topic is tiered.
+    weak var tiering: TieredCluster?
     /// Replaces settings of all nodes; nil stands for the default.
     var settingChanges: [String: String?] = [:]
     /// Leaves out transactions and the clients of offsets, which makes long runs cheaper.
@@ -136,7 +138,7 @@ final class ClusterSimulation {
         schedule(at: clock.monotonicNanoseconds() + nanoseconds, body)
     }
 
-    private func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
+    func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
         let end = clock.monotonicNanoseconds() + milliseconds * Self.millisecond
         while failure == nil, !isDone(), let (body, deadline) = events.takeDue(Int64(end)) {
             clock.advance(toMonotonicNanoseconds: UInt64(deadline))
@@ -147,7 +149,7 @@ final class ClusterSimulation {
         if failure == nil, !isDone() { clock.advance(toMonotonicNanoseconds: end) }
     }
 
-    private func expect(_ what: () -> String, _ isDone: () -> Bool) {
+    func expect(_ what: () -> String, _ isDone: () -> Bool) {
         run(milliseconds: Self.settleMilliseconds, until: isDone)
         if failure == nil, !isDone() { fail("this does not happen: \(what())") }
     }
@@ -163,6 +165,7 @@ final class ClusterSimulation {
                 run(milliseconds: faultMilliseconds)
                 endFaults()
                 expectEnd()
+                if failure == nil { try tiering?.expectEnd() }
             } catch {
                 fail("\(error)")
             }
@@ -187,6 +190,7 @@ final class ClusterSimulation {
                 try OffsetCommitter(111, self), try StableOffsetReader(112, self),
             ]
         }
+        if tiering != nil { clients.append(try BackfillReader(130, self)) }
         clients += try planner.makeKeyWriters()
         if planner.faults == [.moveLane] { clients.append(try PipelinedProducer(122, self)) }
         for client in clients { client.process.run { client.start() } }

@@ -66,7 +66,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             workers: workers, diskThreads: threads.forMonitors, copier: Self.copier(process, clock: clock),
             resolver: simulation.resolver,
             runJobs: { jobs in for job in jobs { job() } }, journalOptions: .small(seed: SystemRandom.seed()),
-            coldReader: SimulatedMemoryPressure.reader(process))
+            coldReader: SimulatedMemoryPressure.reader(process),
+            remoteStorage: simulation.tiering?.storage(of: process, values, logger))
         assembly = try NodeAssembly(
             configuration, on: platform, services: simulation.services, logger: logger)
         // The operator mends a disk that fails at the start.
