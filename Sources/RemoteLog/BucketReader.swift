@@ -1,3 +1,4 @@
+internal import Base
 public import LogStorage
 public import ObjectStore
 public import RecordFormat
@@ -80,8 +81,8 @@ public struct BucketReader: Sendable {
         if try !store.listAll(prefix: keys.topicManifestPrefix).isEmpty { return RemoteManifest() }
         throw ObjectStoreError(
             .notFound,
-            "\(store.url) has nothing in \(keys.topicManifestPrefix); set dmq.remote.storage.url to the bucket "
-                + "of the restore, or delete the topic")
+            "\(store.url) has nothing in \(keys.topicManifestPrefix); set dmq.remote.storage.url to the "
+                + "bucket of the restore, or delete the topic")
     }
 
     private func folders(below prefix: String) throws(ObjectStoreError) -> [String] {

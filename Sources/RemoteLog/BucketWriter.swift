@@ -51,8 +51,8 @@ public struct BucketWriter: Sendable {
         guard let known = try ownManifests(manifest, keys) else {
             throw ObjectStoreError(
                 .refused,
-                "another cluster has restored \(keys.segmentPrefix) in \(store.url) and owns it now; delete the "
-                    + "topic here, or switch its tiering off, which leaves those objects alone")
+                "another cluster has restored \(keys.segmentPrefix) in \(store.url) and owns it now; "
+                    + "delete the topic here, or switch its tiering off, which leaves those objects alone")
         }
         return known
     }

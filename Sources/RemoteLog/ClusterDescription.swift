@@ -5,6 +5,7 @@
 //           list of settings: name, value (texts)
 //   "DMQG"  list of offsets: group, topic (texts), partition (4), offset (8), metadata (text)
 
+internal import Base
 public import RecordFormat
 
 /// The topics of a cluster, for a restore.

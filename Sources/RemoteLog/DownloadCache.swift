@@ -14,8 +14,8 @@ public struct DownloadKey: Hashable, Sendable {
 /// Decides which downloads begin and which results are kept. A download has its room before it begins, so
 /// any number of readers stays within the capacity.
 ///
-/// An entry is protected until a reader has finished with it, or has stayed away. Otherwise many readers would
-/// evict each other's entries before any is used. Times are milliseconds of a monotonic clock.
+/// An entry is protected until a reader has finished with it, or has stayed away. Otherwise many readers
+/// would evict each other's entries before any is used. Times are milliseconds of a monotonic clock.
 public struct DownloadCache<Value: Sendable>: Sendable {
     /// What the cache has under a key.
     public enum State: Sendable {

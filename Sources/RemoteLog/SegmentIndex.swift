@@ -53,7 +53,7 @@ extension SegmentIndex {
     /// The first chunk is smaller by this factor, so that a backfill gets its first records sooner.
     private static let firstChunkDivisor = 16
 
-    /// Reads and verifies a local segment, and indexes its batches from `start` on: the last ones of the file.
+    /// Reads and verifies a local segment, and indexes its batches from `start` on.
     init(of source: ClosedSegment, from start: Offset, nonce: UInt64, chunkByteCount: Int) throws(LogError) {
         self.init(nonce: nonce)
         abortedTransactions = source.abortedTransactions

@@ -104,7 +104,8 @@ final class RemoteReads {
                 cache.chunks.withLock { $0.markSpent(DownloadKey(segment, chunk: place)) }
             }
             return Records(
-                slice: LogSlice(chunk.file, positions, offsets: offset..<nextOffset),
+                slice: LogSlice(
+                    chunk.file, positions, offsets: chunk.table.firstOffset(ofBatchWith: offset)..<nextOffset),
                 abortedTransactions: index.abortedTransactions(from: offset, upTo: nextOffset))
         }
         if replica is FollowerReplica, manifest.endOffset < source.end { throw .notLeader(source.partition) }

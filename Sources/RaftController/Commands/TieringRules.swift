@@ -59,7 +59,8 @@ public enum TieringRules {
             throw CommandRefusal(
                 .invalidConfig,
                 "switching remote.storage.enable off deletes the uploaded records; confirm that with "
-                    + "remote.log.delete.on.disable=true, or only stop uploads with remote.log.copy.disable=true"
+                    + "remote.log.delete.on.disable=true, or only stop uploads with "
+                    + "remote.log.copy.disable=true"
             )
         }
         return [RemoteLogsImage.record(folder: nil, of: id)]
