@@ -72,6 +72,7 @@ let fuzzerDependencies: [Target.Dependency] = [
     "RemoteLog",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
     "ClusterMetadata", "RaftController", "Security", "SimulationKit",
+    "ObjectStore",
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own; tools/fuzz
@@ -104,6 +105,7 @@ let package = Package(
         .systemLibrary(name: "COpenSSL", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
         .systemLibrary(name: "CSQLite", pkgConfig: "sqlite3", providers: [.apt(["libsqlite3-dev"])]),
         .systemLibrary(name: "CCurl"),
+        .systemLibrary(name: "CExpat"),
         .systemLibrary(name: "CLinux"),
         .target(name: "CShims", cSettings: optimized),
         // The pages of the web console, which the compiler embeds.
@@ -158,6 +160,7 @@ let package = Package(
             [
                 "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
                 "WebClient", "COpenSSL",
+                "CExpat",
             ]),
 
         // Level 3: the delivery state of share partitions, as a state machine without I/O.
@@ -180,7 +183,9 @@ let package = Package(
             ], exclude: ["PublicInterface.txt"], swiftSettings: common),
 
         // Level 4: tiered storage: what to upload and delete, and the formats in the bucket.
-        library("RemoteLog", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+        library(
+            "RemoteLog",
+            ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
 
         // Level 4: the controller, which changes the metadata.
         library(
@@ -218,6 +223,7 @@ let package = Package(
             [
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
                 "ClusterTools",
+                "Settings", "ObjectStore", "RemoteLog",
             ]),
         library(
             "ClusterExport",
@@ -250,6 +256,7 @@ let package = Package(
                 "Security", "DMQClient", "Broker",
                 "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
                 "ClusterExport",
+                "ObjectStore",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
@@ -257,6 +264,7 @@ let package = Package(
             [
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
                 "KafkaProtocol", "ClusterMetadata",
+                "ObjectStore", "RemoteLog",
             ]),
         executable(
             "dmq-bench",
@@ -265,6 +273,7 @@ let package = Package(
                 "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
+                "ObjectStore", "RemoteLog",
             ]),
         .target(
             name: "CBaseline", dependencies: ["CShims"], path: "Benchmarks/CBaseline",
@@ -292,6 +301,7 @@ let package = Package(
             "ReplicationTests",
             ["Base", "SystemIO", "RecordFormat", "LogStorage", "Replication", "SimulationKit"]),
         tests("RaftConsensusTests", ["Base", "RaftConsensus", "SimulationSeeds"], exclude: ["Scenarios"]),
+        tests("ObjectStoreTests", ["Base", "SystemIO", "ObjectStore", "SimulationKit"]),
         tests("SecurityTests", ["Base", "TextFormats", "SystemIO", "Security"]),
         tests("KafkaProtocolTests", ["Base", "RecordFormat", "KafkaProtocol", "ProtocolSchema"]),
         tests(
@@ -307,7 +317,8 @@ let package = Package(
                 "ClusterRules",
             ]),
         tests(
-            "RemoteLogTests", ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"]),
+            "RemoteLogTests",
+            ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"]),
         tests("ClusterRulesTests", ["RecordFormat", "ClusterRules"]),
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
@@ -315,7 +326,10 @@ let package = Package(
             ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
         tests(
             "CoordinatorsTests",
-            ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"]),
+            [
+                "Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues",
+                "SimulationSeeds",
+            ]),
         tests(
             "BrokerTests",
             [

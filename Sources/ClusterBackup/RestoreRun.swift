@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 public import DMQClient
 import RecordFormat
+public import Settings
 import SystemIO
 
 /// Writes a backup to a running cluster, and changes nothing that exists there.
@@ -14,6 +15,8 @@ public final class RestoreRun {
         public var allowsIncomplete = false
         /// Also restores records that retention or trimming had deleted in the cluster.
         public var includesDeletedRecords = false
+        /// The endpoint and the credentials for a bucket.
+        public var store = SettingValues()
 
         public init() {}
     }
@@ -41,7 +44,7 @@ public final class RestoreRun {
         self.options = options
         self.client = client
         self.observer = observer
-        folder = try BackupFolder(reading: path, warn: observer.warn)
+        folder = try BackupFolder(reading: path, options.store, warn: observer.warn)
         guard let content = try folder.read() else {
             throw CommandFailure("there is no backup in \(folder.path)")
         }
@@ -238,27 +241,12 @@ public final class RestoreRun {
 
     /// Commits the translated offsets of groups. Offsets that a group has already stay.
     private func restoreCommits() async throws {
-        for (group, commits) in NameDictionary(grouping: content.commits, by: \.group).sorted(by: {
-            $0.key < $1.key
-        }) {
-            let admin = Admin(sharingTimeoutOf: client)
-            let present = try await admin.groupOffsets(of: group)
-            var offsets: [TopicPartition: GroupOffset] = [:]
-            for commit in commits where present[commit.partition] == nil {
-                guard let offset = translated[commit.partition]?[commit.offset] else { continue }
-                offsets[commit.partition] = GroupOffset(offset: offset, metadata: commit.metadata)
-            }
-            if offsets.isEmpty { continue }
-            do {
-                for (partition, result) in try await admin.setGroupOffsets(of: group, offsets) {
-                    if case .failure(let error) = result {
-                        complain("group \(group), \(partition): \(error)")
-                    }
-                }
-            } catch {
-                complain("group \(group): \(error)")
-            }
+        let commits = content.commits.compactMap { commit -> BackupContent.Commit? in
+            guard let offset = translated[commit.partition]?[commit.offset] else { return nil }
+            return .init(
+                group: commit.group, partition: commit.partition, offset: offset, metadata: commit.metadata)
         }
+        try await RestoreTarget.addCommits(commits, client, complain: complain)
     }
 
     /// Adds quotas, permissions and settings for all brokers that the cluster does not have.

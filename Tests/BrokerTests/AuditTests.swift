@@ -26,6 +26,7 @@ import Testing
         .initializeShareGroupState, .readShareGroupState, .writeShareGroupState, .deleteShareGroupState,
         .readShareGroupStateSummary,
         // Between nodes.
+        .commitRemoteLog,
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
     ]

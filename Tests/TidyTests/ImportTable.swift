@@ -32,6 +32,7 @@ let moduleRules: [ModuleRule] = [
     ModuleRule("COpenSSL", level: 0, []),
     ModuleRule("CSQLite", level: 0, []),
     ModuleRule("CCurl", level: 0, []),
+    ModuleRule("CExpat", level: 0, []),
     ModuleRule("CLinux", level: 0, []),
     ModuleRule("CShims", level: 0, []),
     ModuleRule("CConsole", level: 0, []),
@@ -62,6 +63,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
             "WebClient", "COpenSSL",
+            "CExpat",
         ]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
@@ -71,6 +73,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "DMQClient",
             "ClusterTools",
+            "Settings", "ObjectStore", "RemoteLog",
         ]),
     ModuleRule(
         "ClusterExport", level: 6,
@@ -80,9 +83,11 @@ let moduleRules: [ModuleRule] = [
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
     ModuleRule(
-        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+        "RemoteLog", level: 4,
+        ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
     ModuleRule(
-        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+        "Mirror", level: 4,
+        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -119,6 +124,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "DMQClient", "Broker",
             "AdminHTTP",
             "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
+            "ObjectStore",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),
@@ -138,6 +144,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
             "KafkaProtocol", "ClusterMetadata",
+            "ObjectStore", "RemoteLog",
         ],
         system: ["Synchronization"]),
     ModuleRule(
@@ -147,6 +154,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "KafkaProtocol",
             "ClusterMetadata",
             "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
+            "ObjectStore", "RemoteLog",
         ],
         system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),
@@ -167,6 +175,9 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "SecurityTests", level: testLevel, ["Base", "TextFormats", "SystemIO", "Security"], system: testing),
+    ModuleRule(
+        "ObjectStoreTests", level: testLevel, ["Base", "SystemIO", "ObjectStore", "SimulationKit"],
+        system: testing),
     ModuleRule("SettingsTests", level: testLevel, ["Base", "Settings", "LogStorage"], system: testing),
     ModuleRule(
         "ReplicationTests", level: testLevel,
@@ -183,7 +194,8 @@ let moduleRules: [ModuleRule] = [
         ], system: testing),
     ModuleRule(
         "RemoteLogTests", level: testLevel,
-        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"], system: testing),
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog", "SimulationKit"],
+        system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
@@ -240,6 +252,7 @@ let moduleRules: [ModuleRule] = [
             "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
+            "ObjectStore",
         ],
         system: testing),
     ModuleRule(
