@@ -165,6 +165,8 @@ public final class SharePartition {
     public func trim(to offset: Int64) {
         if offset <= logStartOffset { return }
         logStartOffset = offset
+        if offset <= startOffset { return }
+        delayed.removeAll(before: offset)
         skip(to: offset)
         ready.remove(0..<offset)
         for run in unfinished.runs(in: 0..<offset) {
@@ -189,7 +191,7 @@ public final class SharePartition {
             retry(run.offsets, deliveryCount: run.value.deliveryCount, backsOff: true, now)
         }
         for due in delayed.takeDue(now.wallClock, limit: Self.stepLimit) {
-            ready.set(due.offsets.clamped(to: logStartOffset..<Int64.max), to: due.deliveryCount)
+            ready.set(due.offsets, to: due.deliveryCount)
         }
     }
 

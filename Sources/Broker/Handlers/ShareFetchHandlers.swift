@@ -51,8 +51,10 @@ enum ShareFetchHandlers {
             return
         }
         let isFetching = request.maxRecords > 0 && request.maxBytes > 0 && !session.partitions.isEmpty
-        // Each request begins at another partition, so that a busy one does not starve the others.
-        let first = isFetching ? Int(epoch) % session.partitions.count : 0
+        // Any partition may go first, so that a busy one does not starve the others. The epoch itself would
+        // not do: ShareAcknowledge may take every second one.
+        var random = SeededGenerator(seed: UInt64(truncatingIfNeeded: Int(epoch) &+ session.member.session))
+        let first = session.partitions.indices.randomElement(using: &random) ?? 0
         let fetched = isFetching ? Array(session.partitions[first...] + session.partitions[..<first]) : []
         let (parts, outcomes) = split(batches, fetched: fetched, mayRenew: request.isRenewAck, context)
         let exchange = ShareExchange(

@@ -24,8 +24,8 @@ final class DeadLetterWriter {
     private static let roundLetterCount = 500
     private static let roundByteCount = 1 << 20
     private static let pauseMilliseconds: Int64 = 500
-    /// What the headers and the batch around a copy add to its size, at most.
-    private static let overheadByteCount = 4096
+    /// A created topic takes batches of this many times the size in the source: copies are not compressed.
+    private static let sizeFactor = 16
 
     private var isBusy = false
     /// Rounds move on past a letter that fails, so that it does not hold up the others.
@@ -63,6 +63,8 @@ final class DeadLetterWriter {
         if let problem { queue.warn("dead letters not written", problem) }
         queue.core.lane.schedule(afterMilliseconds: problem == nil ? 0 : Self.pauseMilliseconds) { [self] in
             isBusy = false
+            // The group may have been deleted, which only a write finds out.
+            if problem != nil && queue.state != nil { queue.afterWrite { _ in } }
             queue.advance()
         }
     }
@@ -77,7 +79,7 @@ final class DeadLetterWriter {
             if core.settings[BrokerSettings.deadLetterAutoCreate],
                 let source = core.metadata.topics[queue.partition.topic]
             {
-                let limit = Int32(clamping: core.topicSettings(source)[size] + overheadByteCount)
+                let limit = Int32(clamping: core.topicSettings(source)[size] * sizeFactor)
                 queue.service.createTopic(
                     .init(name: name, configuration: [flag.name: "true", size.name: "\(limit)"]))
             }
@@ -94,23 +96,27 @@ final class DeadLetterWriter {
     private static func addRecords(to letters: [Letter], from log: QueueLog) throws(LogError) -> [Letter] {
         var letters = letters
         var count = letters.prefix { $0.offset < log.startOffset }.count
-        var byteCount = 0
+        var (byteCount, copiedByteCount) = (0, 0)
         while count < letters.count, byteCount < roundByteCount {
             let found: QueueLog.Batch?
             do { found = try log.batches(from: letters[count].offset, byteCount: 1).first } catch {
                 if count == 0 { throw error }
                 break
             }
-            // A new leader may not know yet that the record is committed.
+            // It is being downloaded, or a new leader does not know yet that it is committed.
             guard let batch = found else { break }
             byteCount += batch.header.byteCount
             try log.forEachRecord(of: batch) { record in
+                if copiedByteCount >= roundByteCount { return }
                 let offset = record.offset.rawValue
                 while count < letters.count, letters[count].offset < offset { count += 1 }
                 if count < letters.count, letters[count].offset == offset {
                     letters[count].record = Record(record)
+                    copiedByteCount += record.byteCount
+                    count += 1
                 }
             }
+            if copiedByteCount >= roundByteCount { break }
             while count < letters.count, letters[count].offset < batch.offsets.upperBound { count += 1 }
         }
         return Array(letters.prefix(count))
@@ -128,6 +134,9 @@ final class DeadLetterWriter {
                 key: letter.record?.key, value: letter.record?.value,
                 headers: Self.headers(of: letter, queue), to: target
             ) { outcome in
+                if outcome == .failure(.refused(.messageTooLarge)) {
+                    return done("offset \(letter.offset) exceeds max.message.bytes of \(target.topic)")
+                }
                 if case .failure(let error) = outcome { return done("offset \(letter.offset): \(error)") }
                 state.archive(letter.offset)
                 done(nil)

@@ -30,7 +30,11 @@ extension LedQueue {
 
     /// The member's session has ended.
     func release(_ member: ShareMember) {
-        line.removeAll { $0.member.id == member.id && $0.member.session <= member.session }
+        if let index = line.firstIndex(where: {
+            $0.member.id == member.id && $0.member.session <= member.session
+        }) {
+            line.remove(at: index).fetch?.withdraw()
+        }
         state?.release(member, now)
         advance()
     }
@@ -94,7 +98,7 @@ extension LedQueue {
     /// - Returns: whether another pass should follow.
     private func serveLine(from log: QueueLog) throws(LogError) -> Bool {
         guard let state else { return false }
-        state.trim(to: log.startOffset)
+        trim(state, to: log)
         watch(log.leader)
         var reader = QueueReader(
             log: log, state: state, settings: settings, now: now, recordByteCount: recordByteCount)

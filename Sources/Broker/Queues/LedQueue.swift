@@ -71,6 +71,9 @@ final class LedQueue: FetchWaiter {
 
     func noteUse() { lastUse = now.monotonic }
 
+    /// Whether it is in memory only for its figures, and may make room for another.
+    var isSpare: Bool { line.isEmpty && writeWaiters.current == nil && state?.isAtRest != false }
+
     func updateSettings() {
         settings = QueueSettings(group: key.group, core)
         state?.rules = settings.rules
@@ -90,13 +93,35 @@ final class LedQueue: FetchWaiter {
     ) {
         let attempt = { [self] (access: DiskAccess) throws(ReplicaError) -> Value in
             if hasEnded { throw .notLeader(partition) }
+            let leader = try core.leader(of: partition)
             let log = QueueLog(
-                leader: try core.leader(of: partition), readsCommitted: settings.readsCommitted,
-                access: access,
-                coldReads: core.coldReads, buffers: service.buffers)
+                leader: leader, readsCommitted: settings.readsCommitted, access: access,
+                coldReads: core.coldReads,
+                buffers: service.buffers, readRemote: { self.readRemote(leader, from: $0, byteCount: $1) })
             do throws(LogError) { return try work(log) } catch { throw .log(partition, error) }
         }
         core.coldReads.complete(attempt, then: then)
+    }
+
+    private func readRemote(_ leader: LeaderReplica, from offset: Offset, byteCount: Int) -> RemoteReads
+        .Records?
+    {
+        do {
+            return try RemoteReads.read(
+                leader, on: service.broker, from: offset, maximumByteCount: byteCount, for: self,
+                wake: advanceSoon)
+        } catch {
+            warn("queue cannot read its log", "\(error)")
+            return nil
+        }
+    }
+
+    /// Follows the start of the log.
+    func trim(_ state: SharePartition, to log: QueueLog) {
+        let start = state.startOffset
+        state.trim(to: log.startOffset)
+        if state.startOffset == start { return }
+        warn("unfinished records of a queue were deleted", "offsets \(start) to \(log.startOffset - 1)")
     }
 
     // MARK: Loading
@@ -113,24 +138,40 @@ final class LedQueue: FetchWaiter {
                 handleFailure(response.code)
                 return endLoad()
             }
-            let find = { [self] (log: QueueLog) throws(LogError) -> Int64? in
-                if response.state.startOffset >= 0 { return response.state.startOffset }
-                // Only a member decides where a group begins, and only at a leader that knows the log's end.
-                guard !line.isEmpty, log.leader.knowsHighWatermark else { return nil }
-                return try log.initialOffset(settings.offsetReset, wallClock: now.wallClock)
-            }
-            withLog(find) { [self] result in
-                guard case .success(let offset?) = result else { return endLoad() }
-                stateEpoch = response.stateEpoch
-                let loaded = SharePartition(
-                    response.state, initialOffset: offset, rules: settings.rules, seed: SystemRandom.seed())
-                state = loaded
-                let isNew = loaded.hasChanges
-                if isNew { afterWrite { [self] _ in endLoad() } }
-                advance()
-                if !isNew { endLoad() }
+            if response.state.startOffset >= 0 { begin(response) } else { findBeginning(response) }
+        }
+    }
+
+    /// Only a member decides where a group begins, and only at a leader that knows the end of its log.
+    private func findBeginning(_ stored: ShareStateResponse) {
+        guard !line.isEmpty, (try? core.leader(of: partition))?.knowsHighWatermark == true else {
+            return endLoad()
+        }
+        let find = { [self] (log: QueueLog) throws(LogError) in try log.beginning(settings.offsetReset, core)
+        }
+        withLog(find) { [self] result in
+            guard case .success(let found) = result else { return endLoad() }
+            let local = RemoteSearch.Answer(offset: Offset(found.offset))
+            RemoteSearch.complete([(local, found.search)], timeout: 0, on: service.broker) { [self] answers in
+                guard !hasEnded, let answer = answers.first, answer.errorCode == .none else {
+                    return endLoad()
+                }
+                begin(stored, initialOffset: answer.offset.rawValue)
             }
         }
+    }
+
+    private func begin(_ stored: ShareStateResponse, initialOffset: Int64 = 0) {
+        let loaded = SharePartition(
+            stored.state, initialOffset: initialOffset, rules: settings.rules, seed: SystemRandom.seed())
+        (state, stateEpoch) = (loaded, stored.stateEpoch)
+        if let end = core.logs[partition]?.logEndOffset, loaded.startOffset > end.rawValue {
+            warn("queue begins beyond its log", "offsets \(end) to \(loaded.startOffset - 1) will be skipped")
+        }
+        let isNew = loaded.hasChanges
+        if isNew { afterWrite { [self] _ in endLoad() } }
+        advance()
+        if !isNew { endLoad() }
     }
 
     private func endLoad() { for done in loadWaiters.take() ?? [] { done() } }
@@ -273,11 +314,11 @@ final class LedQueue: FetchWaiter {
 
     private func figures(_ log: QueueLog) throws(LogError) -> QueueFigures? {
         guard let state else { return nil }
-        state.trim(to: log.startOffset)
+        trim(state, to: log)
         if state.hasChanges { advanceSoon() }
         var figures = state.figures(endOffset: log.endOffset)
-        let oldest = try log.batches(from: max(state.startOffset, log.startOffset), byteCount: 1).first
-        if let time = oldest?.header.maxTimestamp.rawValue, time >= 0 {
+        let time = try log.timestamp(at: state.startOffset).rawValue
+        if time >= 0 {
             figures.oldestAgeMilliseconds = max(0, now.wallClock.subtractingSaturated(time))
         }
         return figures

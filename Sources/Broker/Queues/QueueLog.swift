@@ -4,6 +4,7 @@ internal import RecordFormat
 internal import Replication
 internal import Settings
 internal import SystemIO
+internal import Transport
 
 /// The log of a partition as a share group reads it. All reads of queues go through this type. They throw
 /// `notInMemory` instead of waiting for the disk.
@@ -28,47 +29,73 @@ struct QueueLog {
     let access: DiskAccess
     let coldReads: ColdReads
     let buffers: Buffers
+    /// Reads below the local log. Nil while the records are downloaded; the queue is woken afterwards.
+    let readRemote: (_ offset: Offset, _ byteCount: Int) -> RemoteReads.Records?
 
     private var log: PartitionLog { leader.log }
     private var limit: ReadLimit { readsCommitted ? .lastStableOffset : .highWatermark }
 
-    var startOffset: Int64 { log.logStartOffset.rawValue }
+    var startOffset: Int64 { log.earliestOffset.rawValue }
     var endOffset: Int64 { (readsCommitted ? log.lastStableOffset : log.highWatermark).rawValue }
 
-    /// Where a group begins that has no state.
-    func initialOffset(_ reset: ShareOffsetReset, wallClock: Int64) throws(LogError) -> Int64 {
+    /// Where a group begins that has no state, and the search of tiered storage that may find an earlier
+    /// place.
+    func beginning(_ reset: ShareOffsetReset, _ core: LaneCore) throws(LogError) -> (
+        offset: Int64, search: RemoteSearch?
+    ) {
         switch reset {
-        case .earliest: return startOffset
-        case .latest: return endOffset
+        case .earliest: return (startOffset, nil)
+        case .latest: return (endOffset, nil)
         case .age(let milliseconds):
-            let time = Timestamp(max(0, wallClock.subtractingSaturated(milliseconds)))
-            return try log.offset(forTimestamp: time, limit: limit, access: access)?.offset.rawValue
-                ?? endOffset
+            let now = core.lane.timeSource.wallClockMilliseconds()
+            let time = Timestamp(max(0, now.subtractingSaturated(milliseconds)))
+            let local = try log.offset(forTimestamp: time, limit: limit, access: access)
+            return (local?.offset.rawValue ?? endOffset, RemoteSearch(for: time, below: log, core))
         }
     }
 
-    /// The batches from the one with `offset` on: at least one, unless the log ends before.
-    func batches(from offset: Int64, byteCount: Int, readsAhead: Bool = false) throws(LogError) -> [Batch] {
-        guard offset < endOffset,
-            let slice = try log.read(
-                from: Offset(offset), maximumByteCount: byteCount, limit: limit, access: access
-            ).slice
-        else { return [] }
-        if readsAhead && slice.isBackfill { coldReads.continueBackfill(of: log, with: slice) }
+    /// The batches from the one with `offset` on; none at the end of the log, and during a download.
+    func batches(from offset: Int64, byteCount: Int) throws(LogError) -> [Batch] {
+        guard let slice = try find(offset, byteCount)?.slice else { return [] }
         return try batches(in: slice)
     }
 
-    /// The transactions among `offsets` whose records the group must not get.
-    func abortedTransactions(in offsets: Range<Int64>) throws(LogError) -> [AbortedTransaction] {
-        guard readsCommitted else { return [] }
-        return try log.abortedTransactions(
-            from: Offset(offsets.lowerBound), upTo: Offset(offsets.upperBound), access: access)
+    /// The same for a sequential read, with the transactions whose records the group must not get.
+    func readOn(from offset: Int64, byteCount: Int) throws(LogError) -> (
+        batches: [Batch], aborted: [AbortedTransaction]
+    ) {
+        guard let found = try find(offset, byteCount), let slice = found.slice else { return ([], []) }
+        if slice.isBackfill { coldReads.continueBackfill(of: log, with: slice) }
+        var aborted = readsCommitted ? found.abortedTransactions : []
+        if readsCommitted && Offset(offset) >= log.logStartOffset {
+            aborted = try log.abortedTransactions(
+                from: Offset(offset), upTo: slice.nextOffset, access: access)
+        }
+        return (try batches(in: slice), aborted)
+    }
+
+    /// The timestamp of the batch with `offset`. During a download, that of the first local batch.
+    func timestamp(at offset: Int64) throws(LogError) -> Timestamp {
+        for start in [startOffset, log.logStartOffset.rawValue] {
+            if let batch = try batches(from: max(offset, start), byteCount: 1).first {
+                return batch.header.maxTimestamp
+            }
+        }
+        return .none
+    }
+
+    private func find(_ offset: Int64, _ byteCount: Int) throws(LogError) -> RemoteReads.Records? {
+        if offset >= endOffset { return nil }
+        if Offset(offset) < log.logStartOffset { return readRemote(Offset(offset), byteCount) }
+        let local = try log.read(
+            from: Offset(offset), maximumByteCount: byteCount, limit: limit, access: access)
+        return RemoteReads.Records(slice: local.slice, abortedTransactions: [])
     }
 
     private func batches(in slice: LogSlice) throws(LogError) -> [Batch] {
         let end = slice.position + Int64(slice.byteCount)
         var batches: [Batch] = []
-        var (position, nextOffset) = (slice.position, slice.firstOffset)
+        var (position, nextOffset) = (slice.position, Offset.zero)
         var window = position..<position
         while position < end {
             if position + Int64(RecordBatchHeader.byteCount) > window.upperBound {

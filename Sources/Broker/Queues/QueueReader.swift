@@ -28,16 +28,17 @@ struct QueueReader {
     /// Reads on until `count` records are ready.
     mutating func admit(untilReady count: Int) throws(LogError) {
         while state.readyCount < count, budget > 0, state.mayRead {
-            let batches = try log.batches(
-                from: state.nextOffset, byteCount: Self.sliceByteCount, readsAhead: true)
+            let (batches, transactions) = try log.readOn(
+                from: state.nextOffset, byteCount: Self.sliceByteCount)
             guard let first = batches.first, let last = batches.last else { return }
             let offsets = first.offsets.lowerBound..<last.offsets.upperBound
-            let aborted = Dictionary(grouping: try log.abortedTransactions(in: offsets), by: \.producerID)
+            let aborted = Dictionary(grouping: transactions, by: \.producerID)
             recordByteCount = 1 + batches.reduce(0) { $0 + $1.header.byteCount } / offsets.count
-            budget -= 100 + batches.count
             for batch in batches where batch.offsets.upperBound > state.nextOffset {
                 try admit(batch, aborted[batch.header.producerID] ?? [])
+                if budget <= 0 { return }
             }
+            budget -= 100 + batches.count
         }
     }
 
@@ -70,10 +71,15 @@ struct QueueReader {
         while settings.readsDeliveryTimes, let header = headers.next() {
             if header.key.byteCount != Self.deliverAt.count { continue }
             guard Array(copying: header.key) == Self.deliverAt, let value = header.value else { continue }
-            own = Int64(String(decoding: [UInt8](copying: value), as: UTF8.self))
+            own = Self.time(String(decoding: [UInt8](copying: value), as: UTF8.self))
         }
         let offset = record.offset.rawValue
         state.admit(offset..<offset + 1, time: max(time, own ?? 0), key: key, now)
+    }
+
+    /// Programs that compute the time in floating point write a fraction.
+    private static func time(_ text: String) -> Int64? {
+        Int64(text) ?? Double(text).flatMap { Int64(exactly: $0.rounded(.up)) }
     }
 
     // MARK: Deliveries

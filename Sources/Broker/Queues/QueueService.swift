@@ -67,7 +67,9 @@ final class QueueService: LaneService, @unchecked Sendable {
         if let known = queues[partition]?[key.group] { return known }
 
         let limit = BrokerSettings.shareMaximumPartitions
-        guard usage.withLock({ $0.queueCount }) < broker.core.settings[limit] else {
+        var hasRoom: Bool { usage.withLock { $0.queueCount } < broker.core.settings[limit] }
+        if !hasRoom, let spare = allQueues.first(where: \.isSpare) { remove(spare) }
+        guard hasRoom else {
             // Clients treat most other codes as a fault of their own.
             throw QueueRefusal(.unknownServerError, "The broker has reached \(limit.name).")
         }

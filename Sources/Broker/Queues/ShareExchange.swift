@@ -150,6 +150,9 @@ final class ShareExchange: @unchecked Sendable {
         }
     }
 
+    /// The session has ended, so the request takes no more records.
+    func withdraw() { update { ($0.demand, $0.mayWait) = (Demand(), false) } }
+
     /// Nothing once the request is answered.
     var demand: Demand { progress.withLock { $0.demand } }
 

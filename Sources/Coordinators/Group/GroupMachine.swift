@@ -228,7 +228,9 @@ public final class GroupMachine: CoordinatorMachine {
         case .describeConsumer(let group):
             effects.answer(token, .describeConsumer(describeConsumerGroup(group)))
         case .shareHeartbeat(let request, let caller):
-            effects.answer(token, .shareHeartbeat(heartbeat(request, caller, now, &effects)))
+            let answer = heartbeat(request, caller, now, &effects)
+            effects.answer(
+                token, .shareHeartbeat(answer, added: addedPartitions(ofShareGroup: request.groupID)))
         case .describeShare(let group): effects.answer(token, .describeShare(describeShareGroup(group)))
         case .shareTopics(let group, let action):
             effects.answer(token, .shareTopics(perform(action, onShareGroup: group, &effects)))

@@ -1,4 +1,5 @@
 public import KafkaProtocol
+public import Queues
 
 /// The client that sent a request to the group coordinator, and the request's API version.
 public struct GroupCaller: Hashable, Sendable {
@@ -107,7 +108,8 @@ public enum GroupResponse: Sendable {
     case delete(DeleteGroupsResponse.DeletableGroupResult)
     case consumerHeartbeat(ConsumerGroupHeartbeatResponse)
     case describeConsumer(ConsumerGroupDescribeResponse.DescribedGroup)
-    case shareHeartbeat(ShareGroupHeartbeatResponse)
+    /// The broker initializes the state of the `added` partitions, see `ShareTopicsAction.extend`.
+    case shareHeartbeat(ShareGroupHeartbeatResponse, added: [PartitionID] = [])
     case describeShare(ShareGroupDescribeResponse.DescribedGroup)
     case shareTopics(ShareTopics)
 }

@@ -1,11 +1,13 @@
 internal import Base
 public import KafkaProtocol
+public import Queues
 public import RecordFormat
 
-/// What an administrator does with the topics in which a share group has state. All but `list` need an empty
-/// group.
+/// What is done with the topics in which a share group has state. All but the first two need an empty group.
 public enum ShareTopicsAction: Sendable {
     case list
+    /// These added partitions have their state now, and may be assigned.
+    case extend([PartitionID])
     case listForDeletion
     /// Creates the group if it is missing, and begins a group epoch, which becomes the new state epoch.
     case add([TopicID])
@@ -43,14 +45,23 @@ extension GroupMachine {
         shareGroups.map { ($0.key, existing($0.value.topics)) }
     }
 
-    private func existing(_ topics: Set<TopicID>) -> [GroupTopic] {
-        topics.compactMap { environment.topic(id: $0) }.sorted { $0.name < $1.name }
+    /// The partitions that the group's topics have gained. They begin at offset 0 whatever the group's reset
+    /// policy is, or the records written before their first fetch would be lost.
+    func addedPartitions(ofShareGroup id: String) -> [PartitionID] {
+        (shareGroups[id]?.topics ?? [:]).flatMap { topic, known -> [PartitionID] in
+            let count = environment.topic(id: topic)?.partitionCount ?? 0
+            return (known..<max(known, count)).map { PartitionID(topic, $0) }
+        }
     }
 
-    func topicsRecord(_ topics: Set<TopicID>) -> ShareGroupRecord {
+    private func existing(_ topics: [TopicID: Int32]) -> [GroupTopic] {
+        topics.keys.compactMap { environment.topic(id: $0) }.sorted { $0.name < $1.name }
+    }
+
+    func topicsRecord(_ topics: [TopicID: Int32]) -> ShareGroupRecord {
         var value = ShareGroupStatePartitionMetadataValue()
         value.initializedTopics = existing(topics).map {
-            .init(topicID: $0.id, topicName: $0.name, partitions: Array(0..<$0.partitionCount))
+            .init(topicID: $0.id, topicName: $0.name, partitions: Array(0..<topics[$0.id, default: 0]))
         }
         return .topics(value)
     }
@@ -66,14 +77,21 @@ extension GroupMachine {
         var response = ShareTopics(groupEpoch: group.metadata.epoch, topics: existing(group.topics))
         switch action {
         case .list: break
+        case .extend(let partitions):
+            var counts = group.topics
+            for added in partitions where counts[added.topic] == added.index {
+                counts[added.topic] = added.index + 1
+            }
+            if counts != group.topics { effects.records.append(.share(id, topicsRecord(counts))) }
         case _ where !group.members.isEmpty: return ShareTopics(code: .nonEmptyGroup)
         case .listForDeletion: break
         case .add(let topics):
             response.groupEpoch = group.bumped.epoch
             effects.records.append(.share(id, .group(group.bumped)))
-            effects.records.append(.share(id, topicsRecord(group.topics.union(topics))))
+            let counts = group.topics(adding: topics.compactMap { environment.topic(id: $0) })
+            effects.records.append(.share(id, topicsRecord(counts)))
         case .remove(let topics):
-            effects.records.append(.share(id, topicsRecord(group.topics.subtracting(topics))))
+            effects.records.append(.share(id, topicsRecord(group.topics.filter { !topics.contains($0.key) })))
         }
         return response
     }

@@ -89,8 +89,12 @@ extension GroupMachine {
         }
         var subscriptions = group.members.mapValues { NameSet($0.metadata.subscribedTopicNames) }
         subscriptions[member] = NameSet(names)
-        let topics = NameSet(subscriptions.values.joined()).sorted().compactMap {
+        let subscribed = NameSet(subscriptions.values.joined()).sorted().compactMap {
             environment.topic(named: $0)
+        }
+        let counts = group.topics(adding: subscribed)
+        let topics = subscribed.map {
+            GroupTopic(name: $0.name, id: $0.id, partitionCount: counts[$0.id] ?? 0)
         }
         let hash = stableHash(topics.flatMap { Array("\($0.id):\($0.partitionCount),".utf8) })
 
@@ -101,11 +105,7 @@ extension GroupMachine {
                 epoch: group.bumped.epoch, metadataHash: Int64(bitPattern: hash))
             records.append(.group(metadata))
         }
-        if metadata.metadataHash != group.metadata.metadataHash
-            || !group.topics.isSuperset(of: topics.map(\.id))
-        {
-            records.append(topicsRecord(group.topics.union(topics.map(\.id))))
-        }
+        if counts != group.topics { records.append(topicsRecord(counts)) }
         let previous = group.members.mapValues(\.assigned).merging(group.target.partitions) { $1 }
         group.target = (metadata.epoch, ShareAssignment.assign(topics, to: subscriptions, previous: previous))
         // The log may refuse the records, so the next heartbeat checks again.

@@ -18,8 +18,8 @@ final class ShareGroup {
     static let type = "share"
 
     private(set) var metadata = ShareGroupMetadataValue()
-    /// The topics in which the group may have state.
-    private(set) var topics: Set<TopicID> = []
+    /// The topics in which the group may have state, with the number of partitions that may be assigned.
+    private(set) var topics: [TopicID: Int32] = [:]
     var members: NameDictionary<Member> = [:]
 
     /// The assignment that members get with their next heartbeats, and the group epoch that it is for.
@@ -30,6 +30,11 @@ final class ShareGroup {
     var timer: Int64?
 
     var state: String { members.isEmpty ? "Empty" : "Stable" }
+
+    /// `topics` and the new ones among `more`.
+    func topics(adding more: [GroupTopic]) -> [TopicID: Int32] {
+        topics.merging(more.map { ($0.id, $0.partitionCount) }) { known, _ in known }
+    }
 
     /// The metadata of the next group epoch.
     var bumped: ShareGroupMetadataValue {
@@ -46,7 +51,12 @@ final class ShareGroup {
             (member.epoch, member.previousEpoch) = (value.memberEpoch, value.previousMemberEpoch)
             member.assigned = PartitionSet(value.assignedPartitions.map { ($0.topicID, $0.partitions) })
             members[id] = member
-        case .topics(let value): topics = Set(value?.initializedTopics.map(\.topicID) ?? [])
+        case .topics(let value):
+            topics = [:]
+            for topic in value?.initializedTopics ?? [] {
+                topics[topic.topicID] = Int32(topic.partitions.count)
+            }
+            checkedVersion = nil
         case .group(nil), .current(_, nil), .noTarget, .noTargetEpoch: break
         }
     }

@@ -128,7 +128,7 @@ public final class ShareStateMachine: CoordinatorMachine {
             if known == nil, let code = problem(creating: key) { return ShareStateResponse(code) }
             if stateEpoch < entry.stateEpoch { return ShareStateResponse(.fencedStateEpoch) }
             // A repeated request must not undo what members have done since the first one.
-            if stateEpoch == known?.stateEpoch { break }
+            if stateEpoch == known?.stateEpoch && entry.state.startOffset >= 0 { break }
             entry = Entry(
                 snapshotEpoch: entry.snapshotEpoch, stateEpoch: stateEpoch,
                 state: StoredState(startOffset: startOffset.rawValue))

@@ -200,10 +200,26 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
+    private static let untuned = "share groups need no such tuning"
     private static let elsewhere = [
         UnservedKey("remote.*", .ignored, "tiered storage is built in; see dmq.remote.storage.url"),
-        UnservedKey("group.share.*", .ignored, "share groups need no such tuning"),
-        UnservedKey("share.coordinator.*", .ignored, "the share coordinator needs no such tuning"),
+        UnservedKey("group.share.assignors", .ignored, untuned),
+        UnservedKey("group.share.assignor.offload.enable", .ignored, untuned),
+        UnservedKey("group.share.assignment.interval.ms", .ignored, untuned),
+        UnservedKey("group.share.min.assignment.interval.ms", .ignored, untuned),
+        UnservedKey("group.share.max.assignment.interval.ms", .ignored, untuned),
+        UnservedKey("group.share.enable", .ignored, untuned),
+        UnservedKey("group.share.max.groups", .ignored, untuned),
+        UnservedKey("group.share.persister.class.name", .ignored, untuned),
+        UnservedKey("group.share.dlq.manager.class.name", .ignored, untuned),
+        UnservedKey("group.share.initialize.retry.interval.ms", .ignored, untuned),
+        UnservedKey("share.coordinator.threads", .ignored, untuned),
+        UnservedKey("share.coordinator.load.buffer.size", .ignored, untuned),
+        UnservedKey("share.coordinator.append.linger.ms", .ignored, untuned),
+        UnservedKey("share.coordinator.cached.buffer.max.bytes", .ignored, untuned),
+        UnservedKey("share.coordinator.state.topic.compression.codec", .ignored, untuned),
+        UnservedKey("share.coordinator.state.topic.prune.interval.ms", .ignored, untuned),
+        UnservedKey("share.coordinator.cold.partition.snapshot.interval.ms", .ignored, untuned),
         UnservedKey("group.streams.*", .ignored, "streams use the other group protocols"),
         UnservedKey(
             "transaction.two.phase.commit.enable", .refusedUnless(["false"]),

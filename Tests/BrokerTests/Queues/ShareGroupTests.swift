@@ -168,6 +168,9 @@ import Testing
         (other.groupID, other.shareSessionEpoch) = ("other", 0)
         let message = try a.client.ask(other, version: 2).responses[0].partitions[0].errorMessage
         #expect(message?.contains("dmq.share.max.partitions") == true)
+        a.epoch = -1
+        #expect(try a.acknowledge([(1, 1, [1])]) == .none)
+        try a.succeed(other)
     }
 
     @Test("a fetch below its minimum size gets the records when its time is over, and pays for them")
@@ -210,6 +213,79 @@ import Testing
         #expect(
             try a.acknowledge([(0, 0, [1])]) == .topicAuthorizationFailed && a.figures().blockingKey == nil)
         #expect(try a.client.ask(a.request(), version: 2).errorCodes.contains(.topicAuthorizationFailed))
+    }
+
+    @Test("an added partition begins at 0, and gets its turn beside a backlog")
+    func addedPartition() throws {
+        let a = try queue(["share.auto.offset.reset": "latest"])
+        try a.beat(0)
+        #expect(try a.fetch(waits: false) == [])
+        try a.succeed(
+            CreatePartitionsRequest(
+                topics: [.init(name: "events", count: 2, assignments: nil)], timeoutMilliseconds: 60_000))
+        for partition: Int32 in [0, 1] {
+            try a.client.produce("events", TestBatches.batch(count: 50), partition: partition)
+        }
+        try a.beat(1)
+        try a.beat(1)
+        #expect(try a.described().members[0].assignment.topicPartitions[0].partitions == [0, 1])
+        var served: [Int32] = []
+        for _ in 0..<40 {
+            var request = a.request(1)
+            request.topics[0].partitions.append(.init(partitionIndex: 1))
+            let parts = try a.client.ask(request, version: 2).responses[0].partitions
+            served += parts.filter { !$0.acquiredRecords.isEmpty }.map(\.partitionIndex)
+            #expect(try a.acknowledge([(0, 0, [])]) == .invalidRequest)
+            _ = try a.stored()
+        }
+        #expect(Set(served.suffix(20)) == [0, 1])
+    }
+
+    @Test("a fetch that waits ends with its session")
+    func withdrawn() throws {
+        let a = try queue(records: 2)
+        #expect(try a.fetch(1) == [0])
+        var request = a.request(1, [(0, 0, [1])])
+        (request.minBytes, request.maxWaitMilliseconds) = (1 << 20, 500)
+        try a.client.send(request, version: 2)
+        let closer = try ShareClient(a.context.node)
+        while try closer.stored().startOffset == .zero {}
+        closer.epoch = -1
+        #expect(try closer.acknowledge([]) == .none)
+        a.context.node.advance(milliseconds: 600)
+        #expect(try a.acquired() == [])
+    }
+
+    @Test(
+        "records in tiered storage are delivered, and copied to dead letters",
+        arguments: ["earliest", "by_duration:PT1H"])
+    func tiered(reset: String) throws {
+        let bucket = try TemporaryDirectory()
+        defer { withExtendedLifetime(bucket) {} }
+        let a = try queue(
+            [
+                "share.auto.offset.reset": reset, "errors.deadletterqueue.topic.name": "dlq.events",
+                "errors.deadletterqueue.copy.record.enable": "true",
+            ],
+            broker: [
+                ("dmq.remote.storage.url", "file://" + bucket.path),
+                ("remote.log.manager.task.interval.ms", "50"), ("log.retention.check.interval.ms", "50"),
+                ("errors.deadletterqueue.auto.create.topics.enable", "true"),
+            ])
+        let node = a.context.node
+        try a.configure(
+            ["remote.storage.enable": "true", "local.retention.bytes": "0", "segment.bytes": "150"], type: 2,
+            "events")
+        let batch = TestBatches.batch(
+            count: 2, value: Array("payload".utf8), timestamp: node.clock.wallClockMilliseconds())
+        for _ in 0..<3 { try a.client.produce("events", batch) }
+        let localStart: Int64 = -4
+        while try a.context.offset(localStart) < 4 { node.advance(milliseconds: 1) }
+        for offset in 0..<6 as Range<Int64> { #expect(try a.fetch(1) == [offset]) }
+        #expect(try a.acknowledge([(0, 0, [3])]) == .none)
+        while try a.stored().startOffset == .zero { node.advance(milliseconds: 1) }
+        let letters = try a.client.fetch(BrokerClient.fetch("dlq.events", [(0, 0)], wait: 60_000))[0].1
+        #expect(String(decoding: letters, as: UTF8.self).contains("payload"))
     }
 
     @Test("an earlier cluster has share groups once the feature is turned on")

@@ -108,7 +108,8 @@ final class QueueHistory {
 
 extension Record {
     func number(_ header: String) -> Int64? {
-        headers.last { $0.name == header }?.value.flatMap { Int64(String(decoding: $0, as: UTF8.self)) }
+        headers.last { $0.name == header }?.value.flatMap { Double(String(decoding: $0, as: UTF8.self)) }.map
+        { Int64($0) }
     }
 
     /// The records of the batches in a part of a response.

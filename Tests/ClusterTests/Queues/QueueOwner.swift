@@ -61,7 +61,7 @@ final class QueueOwner: SimulatedClient {
         var builder = RecordBatchBuilder()
         for (index, key) in keys.enumerated() {
             let time = random.chance(1, in: 4) ? now.rawValue + Int64(random.next() % 500) : 0
-            let header = RecordHeader(QueueHeader.deliverAt, Array("\(time)".utf8))
+            let header = RecordHeader(QueueHeader.deliverAt, Array("\(time)\(index == 1 ? ".0" : "")".utf8))
             builder.append(
                 Record(offset: Offset(Int64(index)), timestamp: now, key: key, value: [7], headers: [header]))
         }

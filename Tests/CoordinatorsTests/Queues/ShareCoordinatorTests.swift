@@ -116,7 +116,7 @@ private final class StateNode {
                 subscribedTopicNames: epoch == 0 ? ["topic"] : nil)
             let reply = node.ask(
                 .shareHeartbeat(request, GroupCaller(clientID: "c", clientHost: "/h", version: 1)))
-            return if case .shareHeartbeat(let response) = reply.value { response } else { nil }
+            return if case .shareHeartbeat(let response, _) = reply.value { response } else { nil }
         }
         func partitions(_ member: String, _ epoch: Int32) -> [Int32]? {
             beat(member, epoch)?.assignment?.topicPartitions.first?.partitions
@@ -127,6 +127,8 @@ private final class StateNode {
             beat("c", 0)?.errorCode == .groupMaxSizeReached && beat("a", 9)?.errorCode == .fencedMemberEpoch)
         #expect(node.ask(.enter("consumer")).beat?.errorCode == .groupIDNotFound)
         node.setTopic("topic", 2)
+        #expect(partitions("b", 2) == nil)
+        node.ask(.shareTopics(group: "group", .extend(node.machine.addedPartitions(ofShareGroup: "group"))))
         #expect(partitions("a", 1) == [0] && partitions("b", 2) == [1] && partitions("b", 2) == [1])
         try node.crash()
         node.advance(milliseconds: 44_000)

@@ -154,6 +154,17 @@ private final class Queue {
         #expect(counts == [0, 100, 32] && delayed.earliestTime == 9)
     }
 
+    @Test("deleted records stop counting as postponed before their time comes")
+    func trimmedDelays() {
+        let queue = Queue()
+        queue.state.admit(0..<2, time: .max, queue.now)
+        queue.state.admit(2..<5, time: 2000, queue.now)
+        queue.state.trim(to: 3)
+        #expect(queue.state.postponedCount == 1)
+        queue.wait(1000)
+        #expect(queue.take() == [3..<5])
+    }
+
     @Test("deliveries pause while too many dead letters are unwritten")
     func flood() throws {
         let queue = Queue(records: 20_000) { $0.writesDeadLetters = true }
