@@ -2,6 +2,8 @@
 
 import base64
 import hashlib
+import json
+import re
 import subprocess
 import time
 
@@ -10,16 +12,18 @@ import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from harness import AUTHORIZER
 from object_stores import BUCKET, StoredObject, error
+from rest_client import Rest
 
 URL = f"s3://{BUCKET}/daily"
 DAY = 86_400
 
 
 class Site:
-    def __init__(self, system):
+    def __init__(self, system, settings=None):
         self.system = system
-        self.address = system.broker({"log.retention.ms": "-1"}).address
+        self.address = system.broker({"log.retention.ms": "-1", **(settings or {})}).address
 
     def dmq(self, *arguments, status=0):
         finished = self.system.run(self.system.dmq, *arguments, "-b", self.address)
@@ -56,8 +60,25 @@ class Site:
         return keys
 
 
+def aged(content):
+    """A content file whose deletions were noted in 1970."""
+    head, body = re.sub(rb'"time":\d+', b'"time":1', content).split(b"\n", 1)
+    return json.dumps({**json.loads(head), "crc32c": crc32c.crc32c(body)}).encode() + b"\n" + body
+
+
+def test_a_hidden_topic_is_not_pruned_and_a_tiered_one_is_restored_without_a_store(system, mock_store):
+    settings = {"allow.everyone.if.no.acl.found": "true", "dmq.remote.storage.url": f"s3://{BUCKET}/main"}
+    source = Site(system, {**AUTHORIZER, **settings})
+    source.dmq("topic", "create", "events", "-c", "remote.storage.enable=true")
+    source.write("events", "a")
+    source.dmq("backup", URL)
+    Rest(source.address).allow("other", "Describe", "Topic", "events")
+    assert "may not be described" in source.dmq("backup", URL, "--prune", "0")
+    assert Site(system).restored(URL) == "a"
+
+
 @pytest.mark.parametrize("place", ["bucket", "folder"])
-def test_pruning_removes_only_what_is_deleted_and_old(system, mock_store, place):
+def test_pruning_removes_only_what_was_deleted_long_enough_ago(system, mock_store, place):
     folder = system.new_path("backup")
     backup = URL if place == "bucket" else folder
 
@@ -72,6 +93,14 @@ def test_pruning_removes_only_what_is_deleted_and_old(system, mock_store, place)
     assert "0 records pruned" in source.dmq("backup", backup, "--prune", "1d")
     source.write("events", "cde")
     source.dmq("backup", backup)
+    source.trim("events", 2)
+    assert "0 records pruned" in source.dmq("backup", backup, "--prune", "1d")
+    if place == "bucket":
+        mock_store.objects["daily/content.json"] = StoredObject(
+            aged(mock_store.objects["daily/content.json"].body)
+        )
+    else:
+        (folder / "content.json").write_bytes(aged((folder / "content.json").read_bytes()))
     source.trim("events", 3)
     source.dmq("topic", "delete", "gone")
     assert "2 records pruned" in source.dmq("backup", backup, "--prune", "1d")

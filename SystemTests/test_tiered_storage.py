@@ -233,6 +233,9 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
 
     mock_store.intercept = lambda _: None
     cluster.await_eviction()
+    assert written[0][4].decode() in json.dumps(rest.get("storage/topics/events/partitions/0?offset=0"))
+    usage = rest.get("storage/usage")["topics"][0]
+    assert usage["recordCount"] == 100 and usage["sizeBytes"] > 100_000
     assert cluster.read(0) == written
     cluster.dmq("topic", "delete", "events")
     eventually(lambda: not mock_store.keys("main/segments/") + mock_store.keys("main/manifests/"))
@@ -262,10 +265,17 @@ def test_a_restore_downloads_no_records_and_endangers_none(system, mock_store, l
     cluster.dmq("topic", "create", "events")
     assert "another topic has its name" in cluster.dmq("restore", URL, status=1)
     cluster.dmq("topic", "delete", "events")
+    manifests = {key: mock_store.objects.pop(key) for key in mock_store.keys("main/manifests/")}
+    assert "no manifest" in cluster.dmq("restore", URL, status=1)
+    mock_store.objects.update(manifests)
+    mock_store.intercept = lambda one: (
+        one.method == "PUT" and "/clusters/" in one.path and error(503, "SlowDown")
+    )
     mock_store.requests.clear()
     assert "gets retention.ms=-1" in cluster.dmq("restore", URL)
     assert not [one for one in mock_store.requests if one.headers.get("range", "").startswith("bytes=0-")]
     assert cluster.read(0) == lost_records
+    assert "run the command again" in cluster.dmq("restore", URL, status=1)
 
 
 @pytest.mark.seconds(5)
@@ -288,8 +298,9 @@ def test_remote_segments_are_dumped_and_their_damage_is_found(system, mock_store
     del mock_store.objects[last]
     assert "is missing" in run(system, "bucket", "verify", URL, "--quick", status=1)
     for key in mock_store.keys("main/manifests/"):
-        del mock_store.objects[key]
-    assert "no manifest" in run(system, "bucket", "verify", URL, status=1)
+        mock_store.objects["main/manifests/other/0/1"] = mock_store.objects.pop(key)
+    report = run(system, "bucket", "verify", URL, status=1)
+    assert "no manifest" in report and "not verified: segments/other" in report
 
 
 @pytest.mark.release

@@ -35,6 +35,14 @@ struct BackupContent {
         var isDoubtful = false
         /// Where the first batch begins. Pruning raises it, only in a bucket.
         var firstPosition: Int64 = 0
+        /// Earlier values of `start` for pruning, the oldest first.
+        var deletions: [Deletion] = []
+    }
+
+    /// At this time the cluster had deleted the records before an offset.
+    struct Deletion: Equatable {
+        let time: Int64
+        let start: Offset
     }
 
     /// A setting that differs from its default.
@@ -141,7 +149,19 @@ extension BackupContent {
                         if partition.generation > 0 { json.field("generation", partition.generation) }
                         if partition.isDoubtful { json.field("doubtful", true) }
                         if partition.firstPosition > 0 { json.field("first", partition.firstPosition) }
+                        if !partition.deletions.isEmpty { write(partition.deletions, to: &json) }
                     }
+                }
+            }
+        }
+    }
+
+    private static func write(_ deletions: [Deletion], to json: inout JSONText) {
+        json.array("deletions") { json in
+            for deletion in deletions {
+                json.object { json in
+                    json.field("time", deletion.time)
+                    json.field("start", deletion.start.rawValue)
                 }
             }
         }
@@ -238,8 +258,14 @@ extension BackupContent {
             number: number, next: next.map { Offset($0) }, byteCount: byteCount, recordCount: recordCount,
             lastPosition: last, start: start.map { Offset($0) }, generation: generation)
         if case .bool(true)? = json["doubtful"] { partition.isDoubtful = true }
+        partition.deletions = all(json["deletions"], deletion) ?? []
         partition.firstPosition = json["first"]?.integer ?? 0
         return (0...(last ?? byteCount)).contains(partition.firstPosition) ? partition : nil
+    }
+
+    private static func deletion(_ json: JSONValue) -> Deletion? {
+        guard let time = json["time"]?.integer, let start = json["start"]?.integer else { return nil }
+        return Deletion(time: time, start: Offset(start))
     }
 
     private static func commit(_ json: JSONValue) -> Commit? {

@@ -1,12 +1,20 @@
+import Base
 import RecordFormat
 import SystemIO
 
-/// Removes from a backup what the cluster does not have any more, once it is older than a limit.
+/// Removes from a backup what the cluster deleted some time ago. The records' age does not count: after a
+/// mistaken deletion, the next run must not remove the last copy.
 struct BackupPruning {
     let folder: BackupFolder
     /// Milliseconds since 1970.
-    let limit: Int64
+    let now: Int64
+    /// In milliseconds.
+    let age: Int64
 
+    private var limit: Int64 { now.subtractingSaturated(age) }
+
+    /// A partition remembers this many log start offsets within `age`, however often the backup runs.
+    private static let deletionCount: Int64 = 10
     /// A file is rewritten only if that frees this part of it.
     private static let worthwhileDivisor: Int64 = 4
 
@@ -17,19 +25,36 @@ struct BackupPruning {
         try folder.removeEarlier(before: limit)
         content.topics.removeAll { $0.missingSince ?? .max <= limit }
         for (place, topic) in content.topics.enumerated() {
-            content.topics[place].partitions = try topic.partitions.map { try pruned(topic, $0) }
+            content.topics[place].partitions = try topic.partitions.map {
+                try pruned(topic, notingDeletion($0))
+            }
         }
         return before - content.recordCount
+    }
+
+    private func notingDeletion(_ partition: BackupContent.Partition) -> BackupContent.Partition {
+        var noted = partition
+        let last = partition.deletions.last ?? .init(time: .min, start: .zero)
+        if let start = partition.start, start > last.start,
+            now.subtractingSaturated(last.time) >= age / Self.deletionCount
+        {
+            noted.deletions.append(.init(time: now, start: start))
+        }
+        let outdatedCount = noted.deletions.lastIndex { $0.time <= limit } ?? 0
+        noted.deletions.removeFirst(outdatedCount)
+        return noted
     }
 
     private func pruned(_ topic: BackupContent.Topic, _ partition: BackupContent.Partition) throws
         -> BackupContent.Partition
     {
-        guard let start = partition.start, let file = try folder.batches(topic, partition) else {
+        guard let due = partition.deletions.first, due.time <= limit,
+            let file = try folder.batches(topic, partition)
+        else {
             return partition
         }
         var rest = partition
-        while let header = try file.peek(), header.lastOffset < start, header.maxTimestamp.rawValue <= limit {
+        while let header = try file.peek(), header.lastOffset < due.start {
             file.skip(header)
             rest.firstPosition += Int64(header.byteCount)
             rest.recordCount -= Int64(header.recordCount)

@@ -69,7 +69,7 @@ public final class BackupRun {
     /// Copies the records and everything else. On return the backup is on stable storage. Call it once.
     /// - Parameter isStopRequested: asked between fetches. If it returns true, the copied records are synced
     ///   and the call throws.
-    /// - Parameter pruningAge: a complete run removes what the cluster has deleted, if it is this old.
+    /// - Parameter pruningAge: a complete run removes what the cluster has deleted this long ago.
     public func run(pruningAge: Duration? = nil, isStopRequested: () -> Bool = { false }) async throws
         -> CopySummary
     {
@@ -85,8 +85,8 @@ public final class BackupRun {
         try folder.write(content)
         var prunedCount: Int64 = 0
         if isComplete, let pruningAge {
-            let limit = start.subtractingSaturated(pruningAge.wholeMilliseconds)
-            prunedCount = try BackupPruning(folder: folder, limit: limit).run(&content)
+            prunedCount = try BackupPruning(folder: folder, now: start, age: pruningAge.wholeMilliseconds)
+                .run(&content)
             try folder.write(content)
         }
         try folder.tidy(content)
@@ -130,7 +130,17 @@ public final class BackupRun {
                 if (try? result.get())?.isInternal != true { results[name] = result }
             }
         }
-        for topic in content.topics where results[topic.name] == nil { noteDeleted(topic.name) }
+        // The list also lacks topics that this user may not describe. Pruning must not take them for deleted.
+        let absent: [String] = content.topics.filter { results[$0.name] == nil }.map(\.name)
+        if !absent.isEmpty {
+            for (name, result) in try await admin.describeTopics(absent) {
+                if case .failure(let error) = result, error.code == .topicAuthorizationFailed {
+                    observer.warn("\(name) may not be described any more; the backup keeps its records")
+                } else {
+                    results[name] = result
+                }
+            }
+        }
         return results.sorted { $0.key < $1.key }.compactMap { name, result in
             switch result {
             case .success(let topic): return topic

@@ -66,6 +66,7 @@ public final class RestoreRun {
     public func run() async throws -> CopySummary {
         try excludeDeletedRecords()
         let target = try await RestoreTarget(Admin(sharingTimeoutOf: client))
+        adaptTiering(to: target)
         let storedID = try folder.producerID(cluster: target.clusterID)
         let (restored, complete) = try await prepareTopics(target)
         let total = restored.flatMap(\.topic.partitions).reduce(0) { $0 + $1.recordCount }
@@ -100,6 +101,17 @@ public final class RestoreRun {
                 topics[place].partitions[number].recordCount -= count
                 if count == 0 { topics[place].partitions[number].start = nil }
             }
+        }
+    }
+
+    /// Leaves out settings that the cluster would refuse after all records were written.
+    private func adaptTiering(to target: RestoreTarget) {
+        let enable = TopicSettings.remoteStorageEnable.name
+        for (place, topic) in topics.enumerated() {
+            topics[place].settings.removeAll { $0.name == TopicSettings.remoteRestoreFolder.name }
+            if target.hasTieredStorage || !topic.settings.contains(where: { $0.name == enable }) { continue }
+            topics[place].settings.removeAll { $0.name == enable }
+            observer.warn("\(topic.name) does not get \(enable), because the cluster has no tiered storage")
         }
     }
 

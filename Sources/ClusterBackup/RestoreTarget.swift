@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 internal import DMQClient
 import RecordFormat
+internal import Settings
 
 /// What a restore needs to know of the cluster that it writes to. It is read once, at the start.
 struct RestoreTarget {
@@ -14,6 +15,7 @@ struct RestoreTarget {
     let timestampLimits: [String]
     /// The value for topics without their own.
     let minimumInSyncReplicas: String?
+    let hasTieredStorage: Bool
 
     init(_ admin: Admin) async throws {
         let cluster = try await admin.describeCluster()
@@ -21,8 +23,12 @@ struct RestoreTarget {
         guard let broker = online.first else { throw CommandFailure("the cluster has no broker") }
         let limits = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"]
         let brokerLimits = limits.map { "log.\($0)" }
+        let (url, enable) = (BrokerSettings.remoteStorageURL.name, BrokerSettings.remoteSystemEnable.name)
         let known = try await admin.describeSettings(
-            of: .broker(broker.id), names: brokerLimits + [Self.minimumSetting])
+            of: .broker(broker.id), names: brokerLimits + [Self.minimumSetting, url, enable])
+        // Kafka has only the switch, and dmq needs only the URL.
+        let isEnabled: Bool? = known.first { $0.name == enable }?.value.flatMap { Bool(settingText: $0) }
+        hasTieredStorage = isEnabled ?? known.contains { $0.name == url && $0.value != nil }
         let hasLimits = brokerLimits.allSatisfy { name in known.contains { $0.name == name } }
         clusterID = cluster.clusterID
         brokerCount = online.count

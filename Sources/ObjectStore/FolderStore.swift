@@ -16,8 +16,8 @@ public final class FolderStore: ObjectStore {
     /// A draft that has not grown for a day is the leftover of a crash.
     private static let draftMilliseconds: Int64 = 86_400_000
     private static let pageLength = 1000
-    /// Deleting the last object of a directory removes it, possibly just before another is moved there.
-    private static let maximumRenameAttempts = 10
+    /// For steps that a deletion can disturb, which also removes directories that become empty.
+    private static let maximumAttempts = 10
 
     public init(path: String, fileSystem: any FileSystem) {
         root = path
@@ -76,10 +76,21 @@ public final class FolderStore: ObjectStore {
 
     public func list(prefix: String, continuation: String?) throws(ObjectStoreError) -> ObjectPage {
         try request(.list) {
-            var objects: [ListedObject] = []
-            try collect(below: "", prefix: prefix, after: continuation ?? "", into: &objects)
-            let isFull = objects.count == Self.pageLength
-            return ObjectPage(objects: objects, continuation: isFull ? objects.last?.key : nil)
+            let directory = prefix.lastIndex(of: "/").map { String(prefix[...$0]) } ?? ""
+            if !directory.isEmpty { try checkKey(String(directory.dropLast())) }
+            var (keys, objects): ([String], [ListedObject]) = ([], [])
+            // A file that vanishes may have a successor that the walk has missed.
+            for _ in 0..<Self.maximumAttempts {
+                keys = []
+                try collect(below: directory, prefix: prefix, after: continuation ?? "", into: &keys)
+                objects = try keys.compactMap { key -> ListedObject? in
+                    guard let file = try files.attributes(of: "\(root)/\(key)") else { return nil }
+                    return ListedObject(
+                        key: key, byteCount: file.byteCount, modifiedMilliseconds: file.modifiedMilliseconds)
+                }
+                if objects.count == keys.count { break }
+            }
+            return ObjectPage(objects: objects, continuation: keys.count == Self.pageLength ? keys.last : nil)
         }
     }
 
@@ -136,13 +147,13 @@ public final class FolderStore: ObjectStore {
     /// On return the file has its name on stable storage.
     private func publish(_ draft: String, as key: String) throws(IOError) {
         let parents = directories(of: key)
-        for attempt in 1...Self.maximumRenameAttempts {
+        for attempt in 1...Self.maximumAttempts {
             do throws(IOError) {
                 try files.createDirectory(parents[0])
                 try files.rename(draft, to: "\(root)/\(key)")
                 break
             } catch {
-                if error.errno != .noSuchFile || attempt == Self.maximumRenameAttempts { throw error }
+                if error.errno != .noSuchFile || attempt == Self.maximumAttempts { throw error }
             }
         }
         for directory in parents { try files.syncDirectory(directory) }
@@ -161,7 +172,7 @@ public final class FolderStore: ObjectStore {
     /// Walks a directory in the order of the keys, until the page is full.
     /// - Parameter directory: empty, or the beginning of keys up to a slash.
     private func collect(
-        below directory: String, prefix: String, after last: String, into objects: inout [ListedObject]
+        below directory: String, prefix: String, after last: String, into page: inout [String]
     ) throws(IOError) {
         let entries: [DirectoryEntry]
         do throws(IOError) {
@@ -173,15 +184,12 @@ public final class FolderStore: ObjectStore {
         let keys: [String] = entries.map { "\(directory)\($0.name)\($0.kind == .directory ? "/" : "")" }
         let candidates = keys.filter { $0 > last || last.hasPrefix($0) }
         for key in candidates.sorted() where key != Self.drafts + "/" && key != "lost+found/" {
-            if objects.count == Self.pageLength { return }
+            if page.count == Self.pageLength { return }
             if key.hasSuffix("/") {
                 guard key.hasPrefix(prefix) || prefix.hasPrefix(key) else { continue }
-                try collect(below: key, prefix: prefix, after: last, into: &objects)
-            } else if key.hasPrefix(prefix), key > last, let file = try files.attributes(of: "\(root)/\(key)")
-            {
-                objects.append(
-                    ListedObject(
-                        key: key, byteCount: file.byteCount, modifiedMilliseconds: file.modifiedMilliseconds))
+                try collect(below: key, prefix: prefix, after: last, into: &page)
+            } else if key.hasPrefix(prefix), key > last {
+                page.append(key)
             }
         }
     }

@@ -7,15 +7,11 @@ public final class ObjectReader {
     public struct Extent: Sendable {
         let key: String
         let positions: Range<Int64>
-        let objectPosition: Int64
 
-        /// - Parameters:
-        ///   - positions: where the bytes are in the file.
-        ///   - objectPosition: where they begin in the object.
-        public init(key: String, positions: Range<Int64>, objectPosition: Int64 = 0) {
+        /// - Parameter positions: where the bytes are in the file.
+        public init(key: String, positions: Range<Int64>) {
             self.key = key
             self.positions = positions
-            self.objectPosition = objectPosition
         }
     }
 
@@ -54,7 +50,7 @@ public final class ObjectReader {
         let count = Int(min(extent.positions.upperBound - position, Self.windowByteCount))
         if window.byteCount < count { window = IOBuffer(byteCount: count) }
         windowPositions = 0..<0
-        let start = extent.objectPosition + (position - extent.positions.lowerBound)
+        let start = position - extent.positions.lowerBound
         guard try store.read(extent.key, at: start, into: BufferSlice(window, 0..<count)) == count else {
             throw ObjectStoreError(.damaged, "\(store.url)/\(extent.key) is damaged: it is too short")
         }

@@ -20,11 +20,12 @@ public final class BucketRestore {
     private let bucket: TieredBucket
     private let client: Client
     private let warn: (String) -> Void
-    /// Of all partitions whose group offsets are restored.
+    private let clock = SystemClock()
+    /// Of the tiered partitions. Group offsets in others would be in the way of those from a backup.
     private var ends: [TopicPartition: Offset] = [:]
 
     private static let folderSetting = TopicSettings.remoteRestoreFolder.name
-    /// For one topic, whose manifests go through the metadata log.
+    /// The manifests of all topics go through the metadata log.
     private static let takeoverMilliseconds = 300_000
 
     public init(_ bucket: TieredBucket, _ client: Client, _ observer: CopyObserver) {
@@ -47,11 +48,10 @@ public final class BucketRestore {
         var restored: [Archive.Topic] = []
         for topic in archive.topics {
             do {
-                if existing[topic.name] == nil {
-                    try await create(topic, target, defaults)
+                if let found = existing[topic.name] {
+                    try await checkExisting(topic, id: found.id, own)
                 } else {
-                    try await checkExisting(
-                        topic, folder: own?.topics.first { $0.name == topic.name }?.folder)
+                    try await create(topic, target, defaults)
                 }
                 restored.append(topic)
             } catch {
@@ -59,8 +59,15 @@ public final class BucketRestore {
                 complain("\(topic.name) is not restored: \(error)")
             }
         }
-        for topic in restored { try await awaitTakeover(of: topic) }
-        topicCount = restored.count
+        let start = clock.monotonicNanoseconds()
+        for topic in restored {
+            do {
+                if topic.folder != nil { try await awaitTakeover(of: topic, since: start) }
+                topicCount += 1
+            } catch {
+                complain("\(topic.name) is not restored yet: \(error); the same command continues")
+            }
+        }
         try await restoreGroups(of: archive)
     }
 
@@ -89,7 +96,7 @@ public final class BucketRestore {
     }
 
     private func manifests(of topic: Archive.Topic) throws -> [RemoteManifest?] {
-        try topic.partitionKeys.map { try bucket.reader.manifest(of: $0) }
+        try topic.partitionKeys.map { try bucket.manifest(of: $0) }
     }
 
     private func places(of topic: Archive.Topic) -> [TopicPartition] {
@@ -103,7 +110,7 @@ public final class BucketRestore {
         var settings = topic.settings
         settings[Self.folderSetting] = manifests.isEmpty ? nil : topic.folder
         // The lost cluster may have had higher defaults, and what retention deletes now is gone for good.
-        let now = SystemClock().wallClockMilliseconds()
+        let now = clock.wallClockMilliseconds()
         let age = now.subtractingSaturated(manifests.compactMap { $0.first?.newestMilliseconds }.min() ?? now)
         let size = manifests.map(\.byteCount).max() ?? 0
         for (limit, needed) in [
@@ -119,37 +126,49 @@ public final class BucketRestore {
         if topic.folder == nil { warn("\(topic.name) was not tiered, so it is created without records") }
     }
 
-    /// - Parameter folder: the one that the topic has in this cluster's archive.
-    /// - Throws: unless an earlier run may have created the topic.
-    private func checkExisting(_ topic: Archive.Topic, folder: String?) async throws {
+    /// - Parameter own: this cluster's archive, which lags behind its topics.
+    /// - Throws: unless an earlier run may have created the topic. No message advises deleting it, which
+    ///   would delete its objects if it is the restored one.
+    private func checkExisting(_ topic: Archive.Topic, id: TopicID, _ own: Archive?) async throws {
         if try manifests(of: topic).allSatisfy({ $0 == nil }) { return }
-        if try await pendingFolder(of: topic) ?? folder == topic.folder { return }
-        throw CommandFailure("another topic has its name; delete that, or choose others with --topic")
+        let described = own?.topics.first { $0.id == id }?.folder
+        let folder = try await pendingFolder(of: topic) ?? described
+        if folder == topic.folder { return }
+        let isTiered =
+            try await setting(TopicSettings.remoteStorageEnable.name, of: topic)?.lowercased() == "true"
+        throw CommandFailure(
+            folder == nil && isTiered
+                ? "it exists, and the cluster has not described it yet; run the command again in a moment"
+                : "another topic has its name")
     }
 
     /// Nil once the brokers have taken all partitions over.
     private func pendingFolder(of topic: Archive.Topic) async throws -> String? {
-        let entries = try await admin.describeSettings(of: .topic(topic.name), names: [Self.folderSetting])
+        try await setting(Self.folderSetting, of: topic)
+    }
+
+    private func setting(_ name: String, of topic: Archive.Topic) async throws -> String? {
+        let entries = try await admin.describeSettings(of: .topic(topic.name), names: [name])
         return entries.compactMap(\.value).first { !$0.isEmpty }
     }
 
-    private func awaitTakeover(of topic: Archive.Topic) async throws {
-        let clock = SystemClock()
-        let deadline = clock.monotonicNanoseconds().adding(milliseconds: Self.takeoverMilliseconds)
+    private func awaitTakeover(of topic: Archive.Topic, since start: UInt64) async throws {
         _ = try await client.topic(topic.name)
-        while try await pendingFolder(of: topic) != nil {
-            let stores = (try? await admin.describeLogDirectories())?.found ?? []
-            let failure = stores.compactMap { $0.remoteStorage?.failure }.first
-            if failure != nil || clock.monotonicNanoseconds() > deadline {
-                throw CommandFailure(
-                    "the brokers have not taken \(topic.name) over yet: \(failure ?? "see their logs"); "
-                        + "the same command continues")
+        // The broker that answers may not know the new topic yet.
+        while (try? await pendingFolder(of: topic) == nil) != true {
+            let now = clock.monotonicNanoseconds()
+            // Until then a failure may pass, or be that of another topic.
+            if now > start.adding(milliseconds: client.configuration.apiMilliseconds) {
+                for directory in try await admin.describeLogDirectories().found {
+                    if let failure = directory.remoteStorage?.failure { throw CommandFailure(failure) }
+                }
+            }
+            if now > start.adding(milliseconds: Self.takeoverMilliseconds) {
+                throw CommandFailure("the brokers have not taken it over; see their logs")
             }
             Pause().wait(nanoseconds: .nanoseconds(milliseconds: 200))
         }
         let places = places(of: topic)
-        for place in places { ends[place] = .zero }
-        if topic.folder == nil { return }
         let served = try await client.offsets(places, .latest)
         for (place, manifest) in zip(places, try manifests(of: topic)) {
             let found = TieredPartition(place, manifest ?? RemoteManifest())

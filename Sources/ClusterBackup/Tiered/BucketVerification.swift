@@ -12,6 +12,8 @@ public struct BucketVerification {
     public private(set) var faultCount = 0
     /// Segments in no manifest: uploads under way, and leftovers that the leader will delete.
     public private(set) var unlistedCount = 0
+    /// Folders of topics that the archive does not have. Its cluster never deletes those of others.
+    public private(set) var otherFolders: [String] = []
 
     private let bucket: TieredBucket
     private let readsRecords: Bool
@@ -40,7 +42,7 @@ public struct BucketVerification {
             for keys in topic.partitionKeys {
                 let place = TopicPartition(topic: topic.name, partition: keys.partition)
                 do throws(ObjectStoreError) {
-                    logs.append((place, keys, try manifest(of: keys)))
+                    logs.append((place, keys, try bucket.manifest(of: keys) ?? RemoteManifest()))
                 } catch {
                     try report(error, in: "\(place)")
                 }
@@ -50,20 +52,17 @@ public struct BucketVerification {
         segmentCount = logs.reduce(0) { $0 + $1.manifest.count }
         var progress = CopyProgress(records: Int64(segmentCount), observer)
         for log in logs { try verify(log.place, log.keys, log.manifest, &progress) }
+        if topics.isEmpty {
+            let keys = try bucket.store.listAll(prefix: "manifests/").map(\.key)
+            let folders: [String] = keys.map { $0.split(separator: "/").dropFirst().prefix(1).joined() }
+            otherFolders = NameSet(folders).subtracting(archive.topics.compactMap(\.folder)).sorted()
+        }
     }
 
     private mutating func report(_ error: ObjectStoreError, in subject: String) throws {
         guard error.kind == .damaged || error.kind == .notFound else { throw error }
         faultCount += 1
         observer.warn("\(subject): \(error)")
-    }
-
-    private func manifest(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest {
-        let hasSegments = try !bucket.store.list(prefix: keys.segmentPrefix, continuation: nil).objects
-            .isEmpty
-        if let manifest = try bucket.reader.manifest(of: keys) { return manifest }
-        if !hasSegments { return RemoteManifest() }
-        throw ObjectStoreError(.notFound, "it has segments, but no manifest in \(keys.manifestPrefix)")
     }
 
     private mutating func verify(

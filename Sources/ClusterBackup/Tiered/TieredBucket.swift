@@ -24,6 +24,17 @@ public struct TieredBucket: Sendable {
         if archives.isEmpty { return nil }
     }
 
+    /// Nil if the partition has uploaded nothing.
+    /// - Throws: if it has segments all the same, as in a copy of a bucket that was in use.
+    func manifest(of keys: PartitionKeys) throws(ObjectStoreError) -> RemoteManifest? {
+        if let manifest = try reader.manifest(of: keys) { return manifest }
+        if try store.list(prefix: keys.segmentPrefix, continuation: nil).objects.isEmpty { return nil }
+        throw ObjectStoreError(
+            .notFound,
+            "\(keys.segmentPrefix) has no manifest in \(keys.manifestPrefix); if this is a copy of a bucket, "
+                + "copy that folder again")
+    }
+
     /// The archive of that name, or else the newest, with only the selected topics.
     func archive(
         named name: String?, except own: String? = nil, topics selection: [String], warn: (String) -> Void

@@ -50,12 +50,13 @@ final class TieredSite {
         })
     }
 
-    /// Asks again and again, for at most ten minutes.
+    /// Asks again and again, for at most ten minutes. The pauses grow, since answers cost the broker CPU time.
     static func wait(for what: String, until isTrue: () async throws -> Bool) async throws {
-        let deadline = dmq_nanoseconds() + 600_000_000_000
+        let start = dmq_nanoseconds()
         while try await !isTrue() {
-            if dmq_nanoseconds() > deadline { throw BenchmarkError.broker("waited in vain for \(what)") }
-            dmq_nap(10_000_000)
+            let waited = dmq_nanoseconds() - start
+            if waited > 600_000_000_000 { throw BenchmarkError.broker("waited in vain for \(what)") }
+            dmq_nap(max(5_000_000, waited / 20))
         }
     }
 

@@ -34,7 +34,7 @@ enum BackupCommand {
 
     private static let pruneOption = CommandOption(
         "prune", .duration, placeholder: "AGE",
-        summary: "remove what the cluster has deleted, once it is older than this")
+        summary: "remove what the cluster deleted at least this long ago")
 
     private static let description = CommandDescription(
         name: "backup",

@@ -43,6 +43,9 @@ enum BucketCommand {
         let output = Output()
         try list(result.partitions, asJSON: asJSON, output)
         if !asJSON {
+            for folder in result.otherFolders {
+                try output.line("not verified: segments/\(folder), of another archive or a deleted topic")
+            }
             let good = readsRecords ? "no damage" : "all are there"
             let verdict = result.faultCount == 0 ? good : counted(result.faultCount, "fault")
             let others =
