@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from harness import ROOT, Broker
-from object_stores import BUCKET, SECRET, S3Server, error
+from object_stores import BUCKET, SECRET, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest, eventually
 from scripts.ports import free_port
 
@@ -234,7 +234,7 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
     mock_store.intercept = lambda _: None
     cluster.await_eviction()
     assert written[0][4].decode() in json.dumps(rest.get("storage/topics/events/partitions/0?offset=0"))
-    usage = rest.get("storage/usage")["topics"][0]
+    usage = rest.get("storage/usage?topics=events")["topics"][0]
     assert usage["recordCount"] == 100 and usage["sizeBytes"] > 100_000
     assert cluster.read(0) == written
     cluster.dmq("topic", "delete", "events")
@@ -243,12 +243,12 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
 
 @pytest.fixture
 def lost_records(system):
-    """The records of a destroyed broker, which kept them for longer than the default."""
-    cluster = Cluster(system, settings={"log.retention.ms": -1})
+    """The records of a destroyed broker, which are an hour old."""
+    cluster = Cluster(system)
     cluster.create()
     written = []
     for _ in range(2):
-        written += cluster.write(200, timestamp=1_000_000)
+        written += cluster.write(200, timestamp=int(time.time() - 3600) * 1000)
         await_manifests(system, cluster.await_eviction())
     assert "describes only this cluster" in cluster.dmq("restore", URL, status=1)
     cluster.destroy()
@@ -259,7 +259,8 @@ def lost_records(system):
 def test_a_restore_downloads_no_records_and_endangers_none(system, mock_store, lost_records):
     other = Cluster(system, settings={"dmq.remote.storage.url": f"{URL}-other"})
     assert f"dmq.remote.storage.url={URL}\n" in other.dmq("restore", URL, status=1)
-    cluster = Cluster(system)
+    cluster = Cluster(system, settings={"log.retention.minutes": 1})
+    assert "no tiered topic" in cluster.dmq("restore", f"{URL}-typo", status=1)
     assert "has no topic" in cluster.dmq("restore", URL, "-t", "x*", status=1)
     assert "no such archive" in cluster.dmq("restore", URL, "--archive", "x", status=1)
     cluster.dmq("topic", "create", "events")
@@ -288,6 +289,13 @@ def test_remote_segments_are_dumped_and_their_damage_is_found(system, mock_store
     assert "no such segments" in dump(URL, "--partition", 1, status=2)
     assert '"records":400' in dump(URL, "--verify", "--json")
     assert "no damage" in run(system, "restore", URL, "--check")
+
+    description = mock_store.keys("main/clusters/")[-1].split("/")
+    damaged = f"main/clusters/other/topics/{description[-1]}"
+    mock_store.objects[damaged] = StoredObject(b"x")
+    assert "--archive can name" in run(system, "bucket", "verify", URL, status=1)
+    run(system, "bucket", "verify", URL, "--archive", description[2])
+    del mock_store.objects[damaged]
 
     first, *_, last = mock_store.keys("main/segments/")
     mock_store.objects[first].body = mock_store.objects[first].body.replace(lost_records[0][4], b"x" * 1000)

@@ -23,7 +23,7 @@ public struct BackupCheck: Sendable {
     ) throws {
         let folder = try BackupFolder(reading: path, store, warn: observer.warn)
         guard let content = try folder.read() else {
-            throw CommandFailure("there is no backup in \(folder.path)")
+            throw folder.absence
         }
         let choice = TopicChoice(selection)
         let topics = content.topics.filter { choice.isEmpty || choice.includes($0.name) }

@@ -72,6 +72,12 @@ final class BackupFolder {
 
     // MARK: Content
 
+    /// The error for a location without a content file.
+    var absence: CommandFailure {
+        CommandFailure(
+            "there is no backup\(ObjectStores.isURL(path) ? " and no tiered topic" : "") in \(path)")
+    }
+
     /// Reads the content file; nil if there is none yet.
     func read() throws -> BackupContent? { try read(contentName) }
 

@@ -46,7 +46,7 @@ public final class RestoreRun {
         self.observer = observer
         folder = try BackupFolder(reading: path, options.store, warn: observer.warn)
         guard let content = try folder.read() else {
-            throw CommandFailure("there is no backup in \(folder.path)")
+            throw folder.absence
         }
         self.content = content
         if content.completed == nil, !options.allowsIncomplete {

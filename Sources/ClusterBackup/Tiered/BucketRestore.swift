@@ -183,7 +183,10 @@ public final class BucketRestore {
     /// A group that had read beyond the last upload continues at the end, where new records will be.
     private func restoreGroups(of archive: Archive) async throws {
         var commits: [BackupContent.Commit] = []
-        for stored in try bucket.reader.groupOffsets(archive: archive.archive) {
+        let offsets = try bucket.reader.groupOffsets(archive: archive.archive) { [self] error in
+            complain("some groups are not restored: \(error)")
+        }
+        for stored in offsets {
             let place = TopicPartition(topic: stored.topic, partition: stored.partition)
             guard let end = ends[place] else { continue }
             commits.append(

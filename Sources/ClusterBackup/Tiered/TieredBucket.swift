@@ -14,13 +14,18 @@ public struct TieredBucket: Sendable {
     let reader: BucketReader
     /// The newest first.
     let archives: [Archive]
+    /// Why a further archive cannot be read.
+    private let damage: ObjectStoreError?
 
     /// Nil if the location is a path, or if no cluster has described itself there. It may be a backup then.
     public init?(_ location: String, _ settings: SettingValues) throws {
         guard ObjectStores.isURL(location), !location.hasSuffix(".json") else { return nil }
         store = try ObjectStores.open(location, settings)
         reader = BucketReader(store)
-        archives = try reader.clusters()
+        var damage: ObjectStoreError?
+        archives = try reader.clusters(skipping: { damage = $0 })
+        self.damage = damage
+        if archives.isEmpty, let damage { throw damage }
         if archives.isEmpty { return nil }
     }
 
@@ -40,10 +45,12 @@ public struct TieredBucket: Sendable {
         named name: String?, except own: String? = nil, topics selection: [String], warn: (String) -> Void
     ) throws -> Archive {
         let candidates = archives.filter { $0.archive != own }
+        let list = candidates.map(\.summary).joined(separator: ", ")
+        // The damaged one may be the newest.
+        if let damage, name == nil { throw CommandFailure("\(damage); --archive can name another: \(list)") }
         if candidates.isEmpty {
             throw CommandFailure("\(store.url) describes only this cluster; restore it to another one")
         }
-        let list = candidates.map(\.summary).joined(separator: ", ")
         guard var chosen = candidates.first(where: { name == nil || $0.archive == name }) else {
             throw CommandFailure("\(store.url) has no such archive, but \(list)")
         }
