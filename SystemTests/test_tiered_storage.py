@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from harness import ROOT, Broker
-from object_stores import BUCKET, SECRET, S3Server, StoredObject, error
+from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest, eventually
 from scripts.ports import free_port
 
@@ -329,3 +329,22 @@ def test_the_benchmarks_run_on_minio(system, monkeypatch):
     monkeypatch.setenv("AWS_ENDPOINT_URL", S3Server(system, "minio", free_port()).url)
     options = ["--smoke", "--directory", system.folder, "--set", f"dmq.remote.storage.url={URL}"]
     assert run(system, "broker", "tiering", *options, program="dmq-bench").count("tiered storage, ") == 5
+
+
+@pytest.mark.release
+def test_a_throttled_upload_may_take_longer_than_the_time_out(system):
+    cluster = Cluster(system, settings={"remote.log.manager.copy.max.bytes.per.second": 100_000})
+    cluster.create()
+    written = cluster.write(900)
+    cluster.await_eviction()
+    assert cluster.read(0) == written
+
+
+@pytest.mark.release
+def test_a_broker_stops_while_an_upload_hangs(system, mock_store):
+    cluster = Cluster(system, settings={"dmq.remote.storage.timeout.ms": "10m"})
+    mock_store.intercept = lambda one: "/segments/" in one.path and Response(headers={"Content-Length": "1"})
+    cluster.create()
+    cluster.write(1)
+    eventually(lambda: any("/segments/" in one.path for one in mock_store.requests))
+    assert cluster.brokers[0].stop() == 0

@@ -50,7 +50,7 @@ final class TieredSite {
         })
     }
 
-    /// Asks again and again, for at most ten minutes. The pauses grow, since answers cost the broker CPU time.
+    /// Asks again and again, for at most ten minutes. The pauses grow, since answers cost CPU time.
     static func wait(for what: String, until isTrue: () async throws -> Bool) async throws {
         let start = dmq_nanoseconds()
         while try await !isTrue() {
