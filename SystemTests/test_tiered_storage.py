@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from harness import ROOT, Broker
-from object_stores import BUCKET, SECRET, S3Server, error
+from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest, eventually
 from scripts.ports import free_port
 
@@ -233,6 +233,9 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
 
     mock_store.intercept = lambda _: None
     cluster.await_eviction()
+    assert written[0][4].decode() in json.dumps(rest.get("storage/topics/events/partitions/0?offset=0"))
+    usage = rest.get("storage/usage?topics=events")["topics"][0]
+    assert usage["recordCount"] == 100 and usage["sizeBytes"] > 100_000
     assert cluster.read(0) == written
     cluster.dmq("topic", "delete", "events")
     eventually(lambda: not mock_store.keys("main/segments/") + mock_store.keys("main/manifests/"))
@@ -240,12 +243,12 @@ def test_a_failing_store_is_reported_and_a_deleted_topic_leaves_no_objects(syste
 
 @pytest.fixture
 def lost_records(system):
-    """The records of a destroyed broker, which kept them for longer than the default."""
-    cluster = Cluster(system, settings={"log.retention.ms": -1})
+    """The records of a destroyed broker, which are an hour old."""
+    cluster = Cluster(system)
     cluster.create()
     written = []
     for _ in range(2):
-        written += cluster.write(200, timestamp=1_000_000)
+        written += cluster.write(200, timestamp=int(time.time() - 3600) * 1000)
         await_manifests(system, cluster.await_eviction())
     assert "describes only this cluster" in cluster.dmq("restore", URL, status=1)
     cluster.destroy()
@@ -256,16 +259,24 @@ def lost_records(system):
 def test_a_restore_downloads_no_records_and_endangers_none(system, mock_store, lost_records):
     other = Cluster(system, settings={"dmq.remote.storage.url": f"{URL}-other"})
     assert f"dmq.remote.storage.url={URL}\n" in other.dmq("restore", URL, status=1)
-    cluster = Cluster(system)
+    cluster = Cluster(system, settings={"log.retention.minutes": 1})
+    assert "no tiered topic" in cluster.dmq("restore", f"{URL}-typo", status=1)
     assert "has no topic" in cluster.dmq("restore", URL, "-t", "x*", status=1)
     assert "no such archive" in cluster.dmq("restore", URL, "--archive", "x", status=1)
     cluster.dmq("topic", "create", "events")
     assert "another topic has its name" in cluster.dmq("restore", URL, status=1)
     cluster.dmq("topic", "delete", "events")
+    manifests = {key: mock_store.objects.pop(key) for key in mock_store.keys("main/manifests/")}
+    assert "no manifest" in cluster.dmq("restore", URL, status=1)
+    mock_store.objects.update(manifests)
+    mock_store.intercept = lambda one: (
+        one.method == "PUT" and "/clusters/" in one.path and error(503, "SlowDown")
+    )
     mock_store.requests.clear()
     assert "gets retention.ms=-1" in cluster.dmq("restore", URL)
     assert not [one for one in mock_store.requests if one.headers.get("range", "").startswith("bytes=0-")]
     assert cluster.read(0) == lost_records
+    assert "run the command again" in cluster.dmq("restore", URL, status=1)
 
 
 @pytest.mark.seconds(5)
@@ -279,6 +290,13 @@ def test_remote_segments_are_dumped_and_their_damage_is_found(system, mock_store
     assert '"records":400' in dump(URL, "--verify", "--json")
     assert "no damage" in run(system, "restore", URL, "--check")
 
+    description = mock_store.keys("main/clusters/")[-1].split("/")
+    damaged = f"main/clusters/other/topics/{description[-1]}"
+    mock_store.objects[damaged] = StoredObject(b"x")
+    assert "--archive can name" in run(system, "bucket", "verify", URL, status=1)
+    run(system, "bucket", "verify", URL, "--archive", description[2])
+    del mock_store.objects[damaged]
+
     first, *_, last = mock_store.keys("main/segments/")
     mock_store.objects[first].body = mock_store.objects[first].body.replace(lost_records[0][4], b"x" * 1000)
     assert "events-0, offsets 0 to" in run(system, "bucket", "verify", URL, status=1)
@@ -288,8 +306,9 @@ def test_remote_segments_are_dumped_and_their_damage_is_found(system, mock_store
     del mock_store.objects[last]
     assert "is missing" in run(system, "bucket", "verify", URL, "--quick", status=1)
     for key in mock_store.keys("main/manifests/"):
-        del mock_store.objects[key]
-    assert "no manifest" in run(system, "bucket", "verify", URL, status=1)
+        mock_store.objects["main/manifests/other/0/1"] = mock_store.objects.pop(key)
+    report = run(system, "bucket", "verify", URL, status=1)
+    assert "no manifest" in report and "not verified: segments/other" in report
 
 
 @pytest.mark.release
@@ -310,3 +329,22 @@ def test_the_benchmarks_run_on_minio(system, monkeypatch):
     monkeypatch.setenv("AWS_ENDPOINT_URL", S3Server(system, "minio", free_port()).url)
     options = ["--smoke", "--directory", system.folder, "--set", f"dmq.remote.storage.url={URL}"]
     assert run(system, "broker", "tiering", *options, program="dmq-bench").count("tiered storage, ") == 5
+
+
+@pytest.mark.release
+def test_a_throttled_upload_may_take_longer_than_the_time_out(system):
+    cluster = Cluster(system, settings={"remote.log.manager.copy.max.bytes.per.second": 100_000})
+    cluster.create()
+    written = cluster.write(900)
+    cluster.await_eviction()
+    assert cluster.read(0) == written
+
+
+@pytest.mark.release
+def test_a_broker_stops_while_an_upload_hangs(system, mock_store):
+    cluster = Cluster(system, settings={"dmq.remote.storage.timeout.ms": "10m"})
+    mock_store.intercept = lambda one: "/segments/" in one.path and Response(headers={"Content-Length": "1"})
+    cluster.create()
+    cluster.write(1)
+    eventually(lambda: any("/segments/" in one.path for one in mock_store.requests))
+    assert cluster.brokers[0].stop() == 0
