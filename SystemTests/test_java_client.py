@@ -114,6 +114,16 @@ def test_members_of_a_group_share_partitions_and_read_each_record_once(java, clu
     assert java(cluster, "groups", protocol).status == 0
 
 
+@pytest.mark.parametrize("scenario", ["acknowledge", "renew", "administer"])
+def test_share_consumers_settle_records_and_admin_manages_their_group(java, cluster, scenario):
+    assert java(cluster, "queues", scenario).status == 0
+
+
+def test_a_share_consumer_gets_its_records_over_tls(system, java, certificates):
+    properties = {**secured(system, certificates, "SASL_SSL"), **login("SCRAM-SHA-256")}
+    assert java(properties, "queues", "acknowledge").status == 0
+
+
 def test_admin_manages_topics_settings_replicas_and_quotas(java, cluster):
     assert java(cluster, "admin").status == 0
 

@@ -40,6 +40,7 @@ public final class Scenario {
                 case "producer" -> Producing.run();
                 case "transactions" -> Transactions.run(arguments[2]);
                 case "groups" -> Groups.run(arguments[2]);
+                case "queues" -> Queues.run(arguments[2]);
                 case "admin" -> Administration.run();
                 case "exchange" -> Access.exchange();
                 case "permissions" -> Access.permissions();
