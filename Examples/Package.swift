@@ -23,6 +23,7 @@ let package = Package(
     targets: [
         .executableTarget(name: "produce", dependencies: [client]),
         .executableTarget(name: "consume-group", dependencies: [client]),
+        .executableTarget(name: "queue-worker", dependencies: [client]),
         .executableTarget(name: "transactional-copy", dependencies: [client]),
         .executableTarget(name: "typed-events", dependencies: [client]),
         .testTarget(

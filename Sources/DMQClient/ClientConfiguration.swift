@@ -10,6 +10,7 @@ public import SystemIO
 @_exported public import struct Base.Logger
 @_exported public import enum KafkaProtocol.APIKey
 @_exported public import struct KafkaProtocol.ErrorCode
+@_exported public import struct KafkaProtocol.QueueFigures
 @_exported public import enum NodeLinks.LinkError
 @_exported public import struct NodeLinks.NodeAddress
 @_exported public import enum RecordFormat.CompressionCodec

@@ -49,7 +49,8 @@ enum ErrorRemedy {
         .alterClientQuotas: "2.6", .updateFeatures: "3.3", .describeCluster: "2.8", .describeProducers: "2.8",
         .unregisterBroker: "3.3", .describeTransactions: "3.0", .listTransactions: "3.0",
         .describeQuorum: "3.3", .addRaftVoter: "3.9", .removeRaftVoter: "3.9",
-        .describeTopicPartitions: "3.8", .listConfigResources: "4.1",
+        .describeTopicPartitions: "3.8", .listConfigResources: "4.1", .shareGroupHeartbeat: "4.1",
+        .describeShareGroupOffsets: "4.1", .alterShareGroupOffsets: "4.1", .deleteShareGroupOffsets: "4.1",
     ]
 
     static func text(_ code: ErrorCode) -> String {
@@ -66,6 +67,7 @@ enum ErrorRemedy {
         case .topicAuthorizationFailed, .clusterAuthorizationFailed, .groupAuthorizationFailed,
             .transactionalIDAuthorizationFailed:
             "an administrator can grant it with dmq acl add"
+        case .shareSessionLimitReached: "stop other share consumers, or raise group.share.max.share.sessions"
         case .nonEmptyGroup: "stop its members first"
         case .groupSubscribedToTopic: "stop the members that read it first"
         case .groupIDNotFound: "dmq group list shows the groups"

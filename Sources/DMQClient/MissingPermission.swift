@@ -32,8 +32,11 @@ public enum MissingPermission {
         case .produce, .initProducerID, .addPartitionsToTxn, .endTxn: .write
         case .addOffsetsToTxn, .txnOffsetCommit: code == .transactionalIDAuthorizationFailed ? .write : .read
         case .fetch, .joinGroup, .syncGroup, .heartbeat, .leaveGroup, .offsetCommit, .describeProducers: .read
-        case .consumerGroupHeartbeat: code == .topicAuthorizationFailed ? .describe : .read
-        case .offsetDelete: code == .topicAuthorizationFailed ? .read : .delete
+        case .shareFetch, .shareAcknowledge, .alterShareGroupOffsets: .read
+        case .shareGroupDescribe, .describeShareGroupOffsets: .describe
+        case .consumerGroupHeartbeat, .shareGroupHeartbeat:
+            code == .topicAuthorizationFailed ? .describe : .read
+        case .offsetDelete, .deleteShareGroupOffsets: code == .topicAuthorizationFailed ? .read : .delete
         case .createTopics: .create
         case .deleteTopics, .deleteRecords, .deleteGroups: .delete
         case .describeConfigs, .describeClientQuotas, .listConfigResources: .describeConfigurations

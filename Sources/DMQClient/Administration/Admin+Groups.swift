@@ -8,7 +8,7 @@ public struct GroupListing: Hashable, Sendable {
     public let id: String
     /// `Stable`, `Empty`, ...; empty if the broker is too old to send it, like the type.
     public let state: String
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `share`.
     public let type: String
     /// `consumer` for groups of consumers; empty for groups that only store offsets.
     public let protocolType: String
@@ -181,13 +181,14 @@ extension Admin {
         }
     }
 
-    /// A group and its members, of either protocol.
+    /// A group and its members, of any type.
     public func describeGroup(_ id: String) async throws(ClientError) -> GroupDescription {
         let node = try await coordinator(of: id)
         let classic = try await describeClassicGroup(id, node)
         guard classic.state == Self.deadState else { return classic }
         do {
-            return try await describeConsumerGroup(id, node) ?? classic
+            if let group = try await describeConsumerGroup(id, node) { return group }
+            return try await describeShareGroup(id, node) ?? classic
         } catch .link(.unsupportedAPI) {
             return classic
         }
@@ -337,7 +338,7 @@ extension Admin {
             })
     }
 
-    private static func results(
+    static func results(
         _ codes: [(topic: String, partition: Int32, code: ErrorCode)], _ api: APIKey, _ broker: String
     ) -> [TopicPartition: Result<Void, ClientError>] {
         var results: [TopicPartition: Result<Void, ClientError>] = [:]

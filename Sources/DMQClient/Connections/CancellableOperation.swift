@@ -37,7 +37,7 @@ extension Client {
     }
 
     /// Waits for a time on the client's clock.
-    func pause(milliseconds: Int64) async throws(ClientError) {
+    @_spi(Commands) public func pause(milliseconds: Int64) async throws(ClientError) {
         try await performCancellably { (core, result: PendingResult<Void>) in
             var timer: TimerID?
             timer = core.lane.schedule(afterMilliseconds: milliseconds) {

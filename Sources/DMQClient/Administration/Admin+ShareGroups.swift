@@ -1,0 +1,115 @@
+internal import Base
+public import KafkaProtocol
+internal import NodeLinks
+public import RecordFormat
+
+/// How far a share group has come in a partition.
+public struct ShareGroupOffset: Hashable, Sendable {
+    /// All records before it are finished. Nil if the group has not begun to read the partition.
+    public let startOffset: Offset?
+    /// The number of unfinished records; nil if it is unknown.
+    public let lag: Int64?
+    /// The records by state. Nil if the leader has not responded, and with other brokers than dmq's.
+    public let figures: QueueFigures?
+}
+
+extension GroupListing {
+    /// Whether its members share records, and not partitions.
+    public var isShareGroup: Bool { protocolType == "share" }
+}
+
+extension GroupDescription {
+    /// Whether its members share records, and not partitions.
+    public var isShareGroup: Bool { protocolType == "share" }
+}
+
+extension Admin {
+    /// Nil if there is no such share group.
+    func describeShareGroup(_ id: String, _ node: Int32) async throws(ClientError) -> GroupDescription? {
+        try await askCoordinator(
+            of: id, ShareGroupDescribeRequest(groupIDs: [id]),
+            code: { response in
+                let code = response.groups.first?.errorCode ?? .unknownServerError
+                return code == .groupIDNotFound || code == .unsupportedVersion ? .none : code
+            },
+            { response, _ in
+                guard let group = response.groups.first, group.errorCode == .none else { return nil }
+                let members = group.members.map { member in
+                    let partitions = member.assignment.topicPartitions.flatMap { topic in
+                        topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
+                    }
+                    return GroupDescription.Member(
+                        id: member.memberID, instanceID: nil, clientID: member.clientID,
+                        host: member.clientHost, partitions: partitions)
+                }
+                return GroupDescription(
+                    id: id, state: group.groupState, protocolType: "share", assignor: group.assignorName,
+                    members: members, coordinator: node)
+            })
+    }
+
+    /// The progress of a share group in each partition of its topics. Empty if there is no such group.
+    public func shareGroupOffsets(
+        of group: String
+    ) async throws(ClientError) -> [TopicPartition: Result<ShareGroupOffset, ClientError>] {
+        try await askCoordinator(
+            of: group, DescribeShareGroupOffsetsRequest(groups: [.init(groupID: group, topics: nil)]),
+            code: { $0.groups.first?.errorCode ?? .unknownServerError },
+            { response, broker in
+                var results: [TopicPartition: Result<ShareGroupOffset, ClientError>] = [:]
+                for topic in response.groups.flatMap(\.topics) {
+                    for found in topic.partitions {
+                        let partition = TopicPartition(
+                            topic: topic.topicName, partition: found.partitionIndex)
+                        let offset = ShareGroupOffset(
+                            startOffset: found.startOffset < .zero ? nil : found.startOffset,
+                            lag: found.lag < 0 ? nil : found.lag,
+                            figures: QueueFigures(found.unknownTaggedFields))
+                        results[partition] = outcome(
+                            .describeShareGroupOffsets, broker, "\(partition)", found.errorCode,
+                            found.errorMessage
+                        ).map { offset }
+                    }
+                }
+                return results
+            })
+    }
+
+    /// Sets the start offsets of a share group without members, and creates the group if needed. All records
+    /// from these offsets on are delivered as new ones.
+    public func setShareGroupOffsets(
+        of group: String, _ offsets: [TopicPartition: Offset]
+    ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
+        var request = AlterShareGroupOffsetsRequest(groupID: group)
+        for (topic, entries) in NameDictionary(grouping: offsets, by: \.key.topic) {
+            request.topics.append(
+                .init(
+                    topicName: topic,
+                    partitions: entries.map { .init(partitionIndex: $0.key.partition, startOffset: $0.value) }
+                ))
+        }
+        return try await askCoordinator(
+            of: group, request, code: { $0.errorCode },
+            { response, broker in
+                Self.results(
+                    response.responses.flatMap { topic in
+                        topic.partitions.map { (topic.topicName, $0.partitionIndex, $0.errorCode) }
+                    }, .alterShareGroupOffsets, broker)
+            })
+    }
+
+    /// Deletes all that a share group without members has stored about a topic.
+    public func deleteShareGroupOffsets(of group: String, topic: String) async throws(ClientError) {
+        let result: Result<Void, ClientError> = try await askCoordinator(
+            of: group, DeleteShareGroupOffsetsRequest(groupID: group, topics: [.init(topicName: topic)]),
+            code: { $0.errorCode },
+            { response, broker in
+                let found = response.responses.first
+                return outcome(
+                    .deleteShareGroupOffsets, broker, "topic \(topic)",
+                    found?.errorCode ?? .unknownServerError,
+                    found?.errorMessage)
+            })
+        try result.get()
+    }
+}
