@@ -25,6 +25,8 @@ public final class AdminServer: HTTPHandler, @unchecked Sendable {
     let timeSource: any TimeSource
     let counters = RequestCounters()
     let logins = Locked(LoginSessions())
+    /// The topics that share groups are known to read, each with the time of its next check.
+    let subscriptions = Locked<[QueueSubscription: UInt64]>([:])
     let scheduler: CallScheduler
     let readiness: ReadinessProbe
     private let logger: Logger

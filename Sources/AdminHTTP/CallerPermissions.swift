@@ -56,15 +56,14 @@ extension Call {
             states.filter { $0.errorCode != .transactionalIDAuthorizationFailed }.map(\.transactionalID))
     }
 
-    /// Whether the caller may see the settings of a topic. Trying it would log a denial.
-    func mayDescribeSettings(ofTopic name: String) throws(RequestRefusal) -> Bool {
+    /// Whether the caller has a permission on a topic. Trying it would log a denial.
+    func may(_ operation: AccessOperation, topic name: String) throws(RequestRefusal) -> Bool {
         guard try node().hasAuthorizer else { return true }
         let request = MetadataRequest(
             topics: [.init(name: name)], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true
         )
         let bits = try ask(request, version: 12).topics.first?.topicAuthorizedOperations ?? 0
-        return AccessOperations(rawValue: UInt32(bitPattern: bits)).contains(
-            AccessOperation.describeConfigurations)
+        return AccessOperations(rawValue: UInt32(bitPattern: bits)).contains(operation)
     }
 
     /// The topics that the caller may describe.

@@ -12,7 +12,7 @@ enum EndpointTable {
         GroupOffsetEndpoints.all, SettingEndpoints.all, PlacementEndpoints.all, RejectionEndpoints.all,
         BalanceEndpoints.all, HistoryEndpoints.all, UserEndpoints.all, AccessControlEndpoints.all,
         QuotaEndpoints.all, TransactionEndpoints.all, TopicGroupEndpoints.all, KeyedWriteEndpoints.all,
-        LoginEndpoints.all,
+        LoginEndpoints.all, QueueEndpoints.all,
     ]
 
     /// The endpoint of a request, and the values of the parameters in its path.

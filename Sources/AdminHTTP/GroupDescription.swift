@@ -15,6 +15,9 @@ struct GroupDescription {
         var target: [TopicPartition]?
     }
 
+    /// The type and the protocol type of share groups.
+    static let shareType = "share"
+
     let type: String
     let protocolType: String
     let state: String
@@ -32,8 +35,12 @@ struct GroupDescription {
     init(_ id: String, _ call: Call) throws(RequestRefusal) {
         if let found = try Self.consumerGroup(id, call) {
             self = found
+        } else if let found = try Self.classicGroup(id, call) {
+            self = found
+        } else if let found = try Self.shareGroup(id, call) {
+            self = found
         } else {
-            self = try Self.classicGroup(id, call)
+            throw RequestRefusal(.groupIDNotFound, "no broker keeps such a group", subject: "group \(id)")
         }
     }
 
@@ -67,10 +74,8 @@ struct GroupDescription {
         ) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
-        let topics = NameSet(found.members.flatMap(\.assignment.topicPartitions).map(\.topicName))
-        if try call.describable(topics: topics) != topics {
-            throw RequestRefusal(.topicAuthorizationFailed, nil, subject: "group \(id)")
-        }
+        try checkMayDescribe(
+            found.members.flatMap(\.assignment.topicPartitions).map(\.topicName), of: id, call)
         return GroupDescription(
             type: "consumer", protocolType: "consumer", state: found.groupState, epoch: found.groupEpoch,
             members: found.members.map { member in
@@ -81,15 +86,43 @@ struct GroupDescription {
             })
     }
 
+    /// Nil if there is no share group with this ID.
+    static func shareGroup(_ id: String, _ call: Call) throws(RequestRefusal) -> GroupDescription? {
+        let response = try call.askCoordinator(
+            of: id, ShareGroupDescribeRequest(groupIDs: [id]), version: 1
+        ) { $0.groups.first?.errorCode }
+        guard let found = response.groups.first, !isAbsence(found.errorCode),
+            found.errorCode != .unsupportedVersion
+        else { return nil }
+        try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
+        let members = found.members.map { member in
+            Member(
+                id: member.memberID, instanceID: nil, clientID: member.clientID, host: member.clientHost,
+                partitions: member.assignment.topicPartitions.flatMap { topic in
+                    topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
+                })
+        }
+        try checkMayDescribe(members.flatMap(\.partitions).map(\.topic), of: id, call)
+        return GroupDescription(
+            type: shareType, protocolType: shareType, state: found.groupState, epoch: found.groupEpoch,
+            members: members)
+    }
+
+    private static func checkMayDescribe(_ topics: [String], of id: String, _ call: Call)
+        throws(RequestRefusal)
+    {
+        if try call.describable(topics: topics) != NameSet(topics) {
+            throw RequestRefusal(.topicAuthorizationFailed, nil, subject: "group \(id)")
+        }
+    }
+
     private static func classicGroup(
         _ id: String, _ call: Call
-    ) throws(RequestRefusal) -> GroupDescription {
+    ) throws(RequestRefusal) -> GroupDescription? {
         let response = try call.askCoordinator(
             of: id, DescribeGroupsRequest(groups: [id]), version: 6
         ) { $0.groups.first?.errorCode }
-        guard let found = response.groups.first, !isAbsence(found.errorCode) else {
-            throw RequestRefusal(.groupIDNotFound, "no broker keeps such a group", subject: "group \(id)")
-        }
+        guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
         return GroupDescription(
             type: "classic", protocolType: found.protocolType, state: found.groupState, epoch: nil,

@@ -5,16 +5,12 @@ internal import TextFormats
 /// Records as JSON. Keys, values and the values of headers are bytes: text where they are UTF-8, else base64
 /// in a field of its own.
 enum RecordJSON {
+    static let fields: [SchemaField] =
+        [SchemaField("offset", .count), SchemaField("timestamp", .integer, "milliseconds since 1970")]
+        + bytes("key") + bytes("value") + [SchemaField("headers", .list(.named("Header")))]
+
     static let schemas: [(String, Schema)] = [
-        (
-            "Record",
-            .object(
-                [
-                    SchemaField("offset", .count),
-                    SchemaField("timestamp", .integer, "milliseconds since 1970"),
-                ]
-                    + bytes("key") + bytes("value") + [SchemaField("headers", .list(.named("Header")))])
-        ),
+        ("Record", .object(fields)),
         ("Header", .object([SchemaField("key", .text)] + bytes("value"))),
         (
             "NewRecord",
@@ -67,9 +63,7 @@ enum RecordJSON {
     // MARK: Previews
 
     static let previewFields: [SchemaField] =
-        [SchemaField("offset", .count), SchemaField("timestamp", .integer, "milliseconds since 1970")]
-        + bytes("key") + bytes("value") + [
-            SchemaField("headers", .list(.named("Header"))),
+        fields + [
             SchemaField("keySize", .orNull(.count), "of the whole key, in bytes; null: there is none"),
             SchemaField("valueSize", .orNull(.count), "of the whole value, in bytes; null: there is none"),
             SchemaField("isCut", .boolean, "whether the key, the value or a header is longer than here"),

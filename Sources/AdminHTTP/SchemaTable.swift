@@ -25,5 +25,6 @@ enum SchemaTable {
         BalanceEndpoints.schemas, HistoryEndpoints.schemas, UserEndpoints.schemas,
         AccessControlEndpoints.schemas, QuotaEndpoints.schemas, TransactionEndpoints.schemas,
         TopicGroupEndpoints.schemas, KeyedWriteEndpoints.schemas, LoginEndpoints.schemas,
+        QueueEndpoints.schemas,
     ]
 }

@@ -45,6 +45,9 @@ static const unsigned char topics_js[] = {
 static const unsigned char records_js[] = {
 #embed "Pages/records.js"
 };
+static const unsigned char queues_js[] = {
+#embed "Pages/queues.js"
+};
 static const unsigned char groups_js[] = {
 #embed "Pages/groups.js"
 };
@@ -109,6 +112,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("topics.js", topics_js),
     PAGE("records.js", records_js),
     PAGE("groups.js", groups_js),
+    PAGE("queues.js", queues_js),
     PAGE("brokers.js", brokers_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),

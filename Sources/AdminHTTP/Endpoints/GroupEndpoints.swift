@@ -64,7 +64,8 @@ enum GroupEndpoints {
 
     static let summaryFields = [
         SchemaField("groupId", .text),
-        SchemaField("type", .text, "classic, or consumer where the coordinator divides the partitions"),
+        SchemaField(
+            "type", .text, "classic, share, or consumer where the coordinator divides the partitions"),
         SchemaField("protocolType", .text, "consumer; empty where there are offsets only"),
         SchemaField("state", .text, "Stable, Empty, ..."),
     ]
@@ -126,7 +127,8 @@ enum GroupEndpoints {
     private static func describe(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let id = call.text("id")
         let group = try GroupDescription(id, call)
-        let offsets = try CommittedOffsets.ask(of: id, call)
+        let queue = group.type == GroupDescription.shareType ? try QueueProgress(of: id, call) : nil
+        let offsets = queue == nil ? try CommittedOffsets.ask(of: id, call) : []
         let ends = try OffsetQuestion.askForGroups(offsets.map(\.partition), OffsetQuestion.latest, call)
         return HTTPAnswer.json { json in
             json.field("groupId", id)
@@ -136,7 +138,7 @@ enum GroupEndpoints {
             json.array("members") { json in
                 for member in group.members { json.object { write(member, group, &$0) } }
             }
-            var total: Int64 = 0
+            var total = queue?.total.lag ?? 0
             json.array("offsets") { json in
                 for committed in offsets {
                     let end = ends[committed.partition]
@@ -155,7 +157,7 @@ enum GroupEndpoints {
         }
     }
 
-    private static func write(
+    static func write(
         _ member: GroupDescription.Member, _ group: GroupDescription, _ json: inout JSONText
     ) {
         json.field("memberId", member.id)

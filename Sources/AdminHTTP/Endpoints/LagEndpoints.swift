@@ -13,7 +13,7 @@ enum LagEndpoints {
     static let all = [
         Endpoint(
             "GET", "/api/v1/lag", "listLag",
-            "Lag of all groups, and the partitions in which they are stalled.",
+            "Lag of all consumer groups, and the partitions in which they are stalled.",
             parameters: [stallParameter],
             answer: .json(
                 .object([
@@ -147,7 +147,8 @@ enum LagEndpoints {
     }
 
     private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let (all, missing) = try GroupEndpoints.findAll(call)
+        let (listed, missing) = try GroupEndpoints.findAll(call)
+        let all = listed.filter { !$0.isShareGroup }
         let groups = all.prefix(groupLimit)
         let committed = try CommittedOffsets.ask(of: groups.map(\.groupID), call)
         let partitions = Set(committed.values.joined().map(\.partition))
@@ -235,6 +236,9 @@ enum LagEndpoints {
     private static func describe(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
         let id = call.text("group")
         let group = try GroupDescription(id, call)
+        if group.type == GroupDescription.shareType {
+            throw .notFound("Group \(id) is a share group.", hint: "GET /api/v1/queues has its records.")
+        }
         let entries = try CommittedOffsets.ask(of: id, call)
         let committed = Dictionary(
             entries.map { ($0.partition, $0) }, uniquingKeysWith: { first, _ in first })

@@ -12,6 +12,19 @@ enum RecordEndpoints {
         Parameter.path("partition", .integer(0...Int64(Int32.max)), "its number"),
     ]
 
+    /// For all endpoints that return fetched records.
+    static let readParameters: [Parameter] = [
+        .query(
+            "maxBytes", .integer(1...(8 << 20), .bytes), standard: "1048576",
+            "how many bytes of batches at most, unless the first is longer"),
+        .query(
+            "waitMs", .integer(0...30_000, .milliseconds), standard: "0",
+            "how long to wait for a record where there is none"),
+        .query(
+            "encoding", .choice(["auto", "base64"]), standard: "auto",
+            "auto: as text what is UTF-8; base64: everything in base64"),
+    ]
+
     static let all = [
         Endpoint(
             "POST", path, "writeRecords", "Appends one record or several, all or none of them.",
@@ -28,16 +41,7 @@ enum RecordEndpoints {
                     "timestamp", .integer(0...Int64.max, .time),
                     "begins at the first record of this time or later, in milliseconds since 1970"),
                 .query("limit", .integer(1...10_000), standard: "100", "how many records at most"),
-                .query(
-                    "maxBytes", .integer(1...(8 << 20), .bytes), standard: "1048576",
-                    "how many bytes of batches at most, unless the first is longer"),
-                .query(
-                    "waitMs", .integer(0...30_000, .milliseconds), standard: "0",
-                    "how long to wait for a record where there is none"),
-                .query(
-                    "encoding", .choice(["auto", "base64"]), standard: "auto",
-                    "auto: as text what is UTF-8; base64: everything in base64"),
-            ], answer: .json(.named("ReadRecords")), refusals: [404]),
+            ] + readParameters, answer: .json(.named("ReadRecords")), refusals: [404]),
     ]
 
     static let schemas: [(String, Schema)] = [

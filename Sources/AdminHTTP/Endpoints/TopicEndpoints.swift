@@ -1,6 +1,7 @@
 internal import Base
 internal import Broker
 internal import KafkaProtocol
+internal import Security
 internal import TextFormats
 
 /// The HTTP endpoints that list, create and delete topics.
@@ -144,7 +145,7 @@ enum TopicEndpoints {
         _ name: String, status: Int, _ call: Call
     ) throws(RequestRefusal) -> HTTPAnswer {
         let (topic, counts) = (try describe(name, call), try underReplicatedCounts(call))
-        let showsSettings = try call.mayDescribeSettings(ofTopic: name)
+        let showsSettings = try call.may(.describeConfigurations, topic: name)
         let own = showsSettings ? try settings(name, call) : []
         var answer = HTTPAnswer.json(status) { json in
             writeSummary(topic, counts, &json)

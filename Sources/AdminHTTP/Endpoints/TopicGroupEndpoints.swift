@@ -42,14 +42,23 @@ enum TopicGroupEndpoints {
         }
         let (all, missing) = try GroupEndpoints.findAll(call)
         let groups = all.prefix(groupLimit)
-        let committed = try CommittedOffsets.ask(of: groups.map(\.groupID), call)
+        let committed = try CommittedOffsets.ask(of: groups.filter { !$0.isShareGroup }.map(\.groupID), call)
         let ends = try OffsetQuestion.askForGroups(partitions, OffsetQuestion.latest, call)
         let deadline = call.server.timeSource.monotonicNanoseconds() + memberNanoseconds
-        var isComplete = committed.count == all.count
+        var isComplete = committed.count + groups.count(where: \.isShareGroup) == all.count
         var readers: [(group: ListGroupsResponse.ListedGroup, memberCount: Int, lag: Int64?)] = []
         for group in groups {
             let members = memberCount(of: group, reading: name, until: deadline, call)
             if members == nil { isComplete = false }
+            if group.isShareGroup {
+                let hasTime = call.server.timeSource.monotonicNanoseconds() < deadline
+                let queue = hasTime ? try? QueueProgress(of: group.groupID, call).limited(to: name) : nil
+                if queue == nil { isComplete = false }
+                if let queue, !queue.entries.isEmpty {
+                    readers.append((group, members ?? 0, queue.total.lag))
+                }
+                continue
+            }
             let entries = (committed[group.groupID] ?? []).filter { $0.partition.topic == name }
             if entries.isEmpty, (members ?? 0) == 0 { continue }
             var lag: Int64?

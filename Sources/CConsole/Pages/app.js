@@ -8,6 +8,7 @@ import { data, dialog, field, h, refusal, show, tablePages } from './elements.js
 import { groupPage, groupsPage } from './groups.js';
 import { icon } from './icons.js';
 import { overviewPage } from './overview.js';
+import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
@@ -17,6 +18,7 @@ const pages = [
     { path: '', name: 'Overview', key: 'o', run: overviewPage },
     { path: 'topics', name: 'Topics', key: 't', run: topicsPage, one: topicPage },
     { path: 'groups', name: 'Consumer groups', key: 'g', run: groupsPage, one: groupPage },
+    { path: 'queues', name: 'Queues', key: 'e', run: queuesPage, one: queuePage },
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
     { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage, section: 'Cluster' },
     { path: 'balance', name: 'Balance', key: 'l', run: balancePage },

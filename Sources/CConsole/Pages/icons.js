@@ -15,6 +15,7 @@ const strokes = {
     overview: 'M3 3v14h14M6.5 12.5l3-4.5 3 2.5L17 5',
     topics: 'M10 3l7.5 3.5L10 10 2.5 6.5zM2.5 10l7.5 3.5 7.5-3.5M2.5 13.5L10 17l7.5-3.5',
     groups: `${circle(4.5, 10, 2)}${circle(15, 4.5, 2)}${circle(15, 15.5, 2)}M6.5 9L13 5.5M6.5 11l6.5 3.5`,
+    queues: 'M3 5v10M6.5 5v10M10 5v10M13 10h4.5M15 7.5l2.5 2.5-2.5 2.5',
     transactions: 'M3 6.5h14l-3-3M17 13.5H3l3 3',
     brokers: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.5M6 14h.5',
     balance: 'M10 3v14M6.5 17h7M5 5.5h10M5 5.5L2.5 12h5zM15 5.5L12.5 12h5z',

@@ -4,6 +4,7 @@ import { api, post, call } from './api.js';
 import { stateTag } from './groups.js';
 import { changeForm } from './lists.js';
 import { groupPath, recordPath, topicPath } from './overview.js';
+import { queuePath } from './queues.js';
 import { button, confirm, data, dialog, field, figures, h, link, note, omissions, options, refusal, show, table, tag, time }
     from './elements.js';
 import { recordsTab } from './records.js';
@@ -187,7 +188,8 @@ function consumersTab(view, content, name) {
     view.every(10, async () => {
         const answer = await view.get(api`/api/v1/metadata/topics/${name}/groups`);
         show(content, h('ul.notes', omissions('Groups', answer)), table([
-            { name: 'Group', cell: (group) => link(groupPath(group.groupId), group.groupId) },
+            { name: 'Group', cell: (group) =>
+                link((group.protocolType === 'share' ? queuePath : groupPath)(group.groupId), group.groupId) },
             { name: 'State', className: 'badge', cell: (group) => stateTag(group.state) },
             { name: 'Members', isNumber: true, cell: (group) => count(group.memberCount) },
             { name: 'Lag (offsets)', isNumber: true, cell: (group) => count(group.lag) },

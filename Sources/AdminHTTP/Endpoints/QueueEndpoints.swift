@@ -1,0 +1,235 @@
+internal import Base
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Security
+internal import TextFormats
+
+/// Share groups: their records by state, and receiving and acknowledging records.
+enum QueueEndpoints {
+    private static let group = Parameter.path("group", .text, "the share group")
+    /// The most records in one receive call, and receipts in one acknowledge call.
+    private static let recordLimit = 1000
+    /// The list has the figures of the groups that respond within this time.
+    private static let listMilliseconds: Int64 = 5000
+    private static let verbs: [(name: String, type: AcknowledgeType)] = [
+        ("accept", .accept), ("release", .release), ("reject", .reject), ("renew", .renew),
+    ]
+
+    static let all = [
+        Endpoint(
+            "GET", "/api/v1/queues", "listQueues", "All share groups with their records by state.",
+            answer: .json(.named("Queues")), run: list),
+        Endpoint(
+            "GET", "/api/v1/queues/{group}", "getQueue", "A share group with its partitions and members.",
+            parameters: [group], answer: .json(.named("Queue")), refusals: [404], run: describe),
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/topics/{topic}/receive", "receiveRecords",
+            "Locks records for the caller. They are delivered again unless they are acknowledged in time.",
+            waiting: receive,
+            parameters: [
+                group, .path("topic", .text, "the topic"),
+                .query("limit", .integer(1...Int64(recordLimit)), standard: "1", "how many records at most"),
+            ] + RecordEndpoints.readParameters, answer: .json(.named("ReceivedRecords")), refusals: [404]),
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/acknowledge", "acknowledgeRecords",
+            "Accepts, releases or rejects received records, or renews their locks.", waiting: acknowledge,
+            parameters: [group],
+            body: .object(verbs.map { SchemaField($0.name, .list(.text), isOptional: true, "receipts") }),
+            answer: .json(.named("Acknowledged")), refusals: [404]),
+    ]
+
+    static let schemas: [(String, Schema)] = [
+        (
+            "Queues",
+            .object([
+                SchemaField("queues", .list(.object(summaryFields))),
+                SchemaField("missingBrokers", .list(.count), "the groups that they keep are missing"),
+            ])
+        ),
+        (
+            "Queue",
+            .object(
+                summaryFields + [
+                    SchemaField("partitions", .list(.named("QueuePartition"))),
+                    SchemaField("members", .list(.named("GroupMember"))),
+                    SchemaField(
+                        "settings", .orNull(.map(.text)),
+                        "the changed ones; null: the caller may not see them"),
+                ])
+        ),
+        (
+            "QueuePartition",
+            .object([
+                SchemaField("topic", .text), SchemaField("partition", .count),
+                SchemaField("startOffset", .orNull(.count), "all records before it are finished"),
+                SchemaField(
+                    "records", .orNull(.named("QueueRecords")), "null: not read yet, or not available"),
+                SchemaField("blockingKey", .orNull(.text), "the key that most blocked records have"),
+            ])
+        ),
+        (
+            "QueueRecords",
+            .object([
+                SchemaField("waiting", .count, "for a member, including the blocked ones"),
+                SchemaField("inFlight", .count, "locked by members"),
+                SchemaField("delayed", .count, "until their time of delivery, or the end of a back-off"),
+                SchemaField("dead", .count, "rejected or out of attempts, since the offsets were last set"),
+                SchemaField("archiving", .count, "dead, and their dead letters are not written yet"),
+                SchemaField("blocked", .count, "by an earlier record with the same key"),
+                SchemaField("oldestAgeMs", .count, "of the first unfinished record"),
+            ])
+        ),
+        (
+            "ReceivedRecords",
+            .object([
+                SchemaField("lockMs", .count, "the time for acknowledging or renewing them"),
+                SchemaField("records", .list(.object(deliveryFields + RecordJSON.fields))),
+            ])
+        ),
+        (
+            "Acknowledged",
+            .object([
+                SchemaField("count", .count, "acknowledgements that are stored"),
+                SchemaField(
+                    "failures",
+                    .list(.object(["receipt", "error", "message"].map { SchemaField($0, .text) }))),
+            ])
+        ),
+    ]
+
+    private static let summaryFields = [
+        SchemaField("groupId", .text), SchemaField("state", .text, "Stable or Empty"),
+        SchemaField("records", .orNull(.named("QueueRecords")), "null: the coordinator has not responded"),
+        SchemaField("isComplete", .boolean, "false: the records of some partitions are not counted"),
+    ]
+
+    private static let deliveryFields = [
+        SchemaField("receipt", .text, "for acknowledging it, at any node"),
+        SchemaField("deliveryCount", .count, "1 for the first attempt"), SchemaField("partition", .count),
+    ]
+
+    // MARK: Figures
+
+    private static func list(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let (groups, missing) = try GroupEndpoints.findAll(call)
+        let clock = call.server.timeSource
+        let deadline = clock.monotonicNanoseconds().adding(milliseconds: listMilliseconds)
+        return HTTPAnswer.json { json in
+            json.objects("queues", groups.filter(\.isShareGroup)) { group, json in
+                let hasTime = clock.monotonicNanoseconds() < deadline
+                let progress = hasTime ? try? QueueProgress(of: group.groupID, call) : nil
+                writeSummary(group.groupID, state: group.groupState, progress, &json)
+            }
+            json.array("missingBrokers") { json in for id in missing { json.value(id) } }
+        }
+    }
+
+    private static func describe(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
+        let id = call.text("group")
+        guard let group = try GroupDescription.shareGroup(id, call) else {
+            throw RequestRefusal(.groupIDNotFound, "there is no such share group", subject: "group \(id)")
+        }
+        let progress = try QueueProgress(of: id, call)
+        // Another node has answered this one, which may see all keys.
+        var readable: NameSet = []
+        for topic in NameSet(
+            progress.entries.filter { $0.figures?.blockingKey != nil }.map(\.partition.topic))
+        {
+            if try call.may(.read, topic: topic) { readable.insert(topic) }
+        }
+        let settings = try changedSettings(of: id, call)
+        return HTTPAnswer.json { json in
+            writeSummary(id, state: group.state, progress, &json)
+            json.objects("partitions", progress.entries) { entry, json in
+                json.field("topic", entry.partition.topic)
+                json.field("partition", entry.partition.partition)
+                json.field("startOffset", entry.startOffset?.rawValue)
+                write(entry.figures, &json)
+                let key = readable.contains(entry.partition.topic) ? entry.figures?.blockingKey : nil
+                json.field("blockingKey", key.map { String(decoding: $0, as: UTF8.self) })
+            }
+            json.objects("members", group.members) { GroupEndpoints.write($0, group, &$1) }
+            guard let settings else { return json.nullField("settings") }
+            json.object("settings") { json in for (name, value) in settings { json.field(name, value) } }
+        }
+    }
+
+    /// Nil if the caller may not see them.
+    private static func changedSettings(of id: String, _ call: Call) throws(RequestRefusal) -> [(
+        String, String
+    )]? {
+        let (groupResource, groupSource): (Int8, Int8) = (32, 8)
+        let request = DescribeConfigsRequest(resources: [
+            .init(resourceType: groupResource, resourceName: id, configurationKeys: nil)
+        ])
+        guard let result = try call.ask(request, version: 4).results.first, result.errorCode == .none else {
+            return nil
+        }
+        return result.configs.filter { $0.configSource == groupSource }.map { ($0.name, $0.value ?? "") }
+    }
+
+    private static func writeSummary(
+        _ id: String, state: String, _ progress: QueueProgress?, _ json: inout JSONText
+    ) {
+        json.field("groupId", id)
+        json.field("state", state)
+        write(progress?.total, &json)
+        json.field("isComplete", progress?.entries.contains(where: \.isMissing) == false)
+    }
+
+    private static func write(_ figures: QueueFigures?, _ json: inout JSONText) {
+        guard let figures else { return json.nullField("records") }
+        json.object("records") { json in
+            json.field("waiting", figures.waiting)
+            json.field("inFlight", figures.inFlight)
+            json.field("delayed", figures.delayed)
+            json.field("dead", figures.dead)
+            json.field("archiving", figures.archiving)
+            json.field("blocked", figures.blocked)
+            json.field("oldestAgeMs", figures.oldestAgeMilliseconds)
+        }
+    }
+
+    // MARK: Records
+
+    private static func receive(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        try QueueReceiver(call).run()
+    }
+
+    private static func acknowledge(_ call: Call) throws(RequestRefusal) -> CallStep<HTTPAnswer> {
+        let types = try acknowledgements(BodyReader(call.body, fields: verbs.map(\.name)))
+        return try QueueAcknowledger(types, call).run().map { failures throws(RequestRefusal) in
+            HTTPAnswer.json { json in
+                json.field("count", types.count - failures.count)
+                json.objects("failures", failures) { failure, json in
+                    json.field("receipt", "\(failure.receipt)")
+                    json.field("error", failure.refusal.code)
+                    json.field("message", failure.refusal.message)
+                }
+            }
+        }
+    }
+
+    private static func acknowledgements(_ body: BodyReader) throws(RequestRefusal) -> [Receipt:
+        AcknowledgeType]
+    {
+        var types: [Receipt: AcknowledgeType] = [:]
+        for (name, type) in verbs {
+            guard let value = body.valueIfGiven(name) else { continue }
+            guard case .array(let items) = value else { throw body.wrong(name, "is not a list") }
+            for (index, item) in items.enumerated() {
+                let place = "\(name)[\(index)]"
+                guard let receipt = item.text.flatMap({ Receipt($0) }) else {
+                    throw body.wrong(place, "is not a receipt")
+                }
+                if types.updateValue(type, forKey: receipt) != nil {
+                    throw body.wrong(place, "is there twice")
+                }
+                if types.count > recordLimit {
+                    throw body.wrong(place, "exceeds the limit of \(recordLimit) receipts")
+                }
+            }
+        }
+        return types
+    }
+}
