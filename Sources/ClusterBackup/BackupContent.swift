@@ -54,6 +54,8 @@ struct BackupContent {
         let partition: TopicPartition
         let offset: Offset
         let metadata: String
+        /// Whether it is the start offset of a share group.
+        var isShared = false
     }
 
     struct Quota: Equatable {
@@ -68,6 +70,7 @@ struct BackupContent {
     var completed: Int64?
     var topics: [Topic] = []
     var commits: [Commit] = []
+    var groupSettings: [GroupSettingsCopy] = []
     var quotas: [Quota] = []
     var access: [AccessControlEntry] = []
     /// Settings for all brokers.
@@ -88,20 +91,40 @@ extension BackupContent {
             json.array("selection") { json in for text in selection { json.value(text) } }
             json.field("completed", completed)
             json.array("topics") { json in for topic in topics { Self.write(topic, to: &json) } }
-            json.array("commits") { json in
-                for commit in commits {
-                    json.object { json in
-                        json.field("group", commit.group)
-                        json.field("topic", commit.partition.topic)
-                        json.field("partition", commit.partition.partition)
-                        json.field("offset", commit.offset.rawValue)
-                        json.field("metadata", commit.metadata)
-                    }
-                }
-            }
+            writeGroups(to: &json)
             json.array("quotas") { json in for quota in quotas { Self.write(quota, to: &json) } }
             json.array("acls") { json in for entry in access { Self.write(entry, to: &json) } }
             Self.write(brokerSettings, "brokerSettings", to: &json)
+        }
+    }
+
+    private func writeGroups(to json: inout JSONText) {
+        Self.write(commits.filter { !$0.isShared }, "commits", to: &json)
+        // In a list of their own, so that older releases do not make consumer groups of them.
+        let shared = commits.filter(\.isShared)
+        if !shared.isEmpty { Self.write(shared, "shareOffsets", to: &json) }
+        if groupSettings.isEmpty { return }
+        json.array("groupSettings") { json in
+            for entry in groupSettings {
+                json.object { json in
+                    json.field("group", entry.group)
+                    Self.write(entry.settings, "settings", to: &json)
+                }
+            }
+        }
+    }
+
+    private static func write(_ commits: [Commit], _ name: String, to json: inout JSONText) {
+        json.array(name) { json in
+            for commit in commits {
+                json.object { json in
+                    json.field("group", commit.group)
+                    json.field("topic", commit.partition.topic)
+                    json.field("partition", commit.partition.partition)
+                    json.field("offset", commit.offset.rawValue)
+                    json.field("metadata", commit.metadata)
+                }
+            }
         }
     }
 
@@ -172,7 +195,9 @@ extension BackupContent {
         guard let clusterID = json["cluster"]?.text,
             let selection = Self.all(json["selection"], { $0.text }),
             let topics = Self.all(json["topics"], Self.topic),
-            let commits = Self.all(json["commits"], Self.commit),
+            let commits = Self.all(json["commits"], { Self.commit($0, isShared: false) }),
+            let shared = Self.all(json["shareOffsets"] ?? .array([]), { Self.commit($0, isShared: true) }),
+            let groups = Self.all(json["groupSettings"] ?? .array([]), Self.group),
             let quotas = Self.all(json["quotas"], Self.quota),
             let access = Self.all(json["acls"], Self.entry),
             let settings = Self.all(json["brokerSettings"], Self.setting)
@@ -180,7 +205,8 @@ extension BackupContent {
         self.init(clusterID: clusterID, selection: selection)
         completed = json["completed"]?.integer
         self.topics = topics
-        self.commits = commits
+        self.commits = commits + shared
+        groupSettings = groups
         self.quotas = quotas
         self.access = access
         brokerSettings = settings
@@ -233,14 +259,21 @@ extension BackupContent {
         return partition
     }
 
-    private static func commit(_ json: JSONValue) -> Commit? {
+    private static func group(_ json: JSONValue) -> GroupSettingsCopy? {
+        guard let group = json["group"]?.text, let settings = all(json["settings"], setting) else {
+            return nil
+        }
+        return GroupSettingsCopy(group: group, settings: settings)
+    }
+
+    private static func commit(_ json: JSONValue, isShared: Bool) -> Commit? {
         guard let group = json["group"]?.text, let topic = json["topic"]?.text,
             let number = json["partition"]?.integer.flatMap({ Int32(exactly: $0) }),
             let offset = json["offset"]?.integer, offset >= 0, let metadata = json["metadata"]?.text
         else { return nil }
         return Commit(
             group: group, partition: TopicPartition(topic: topic, partition: number), offset: Offset(offset),
-            metadata: metadata)
+            metadata: metadata, isShared: isShared)
     }
 
     private static func quota(_ json: JSONValue) -> Quota? {

@@ -48,6 +48,7 @@ public final class BackupRun {
         content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
         earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
         earlier.completed = content.completed ?? start
+        earlier.groupSettings = content.groupSettings
         if content.clusterID != cluster.clusterID {
             throw CommandFailure(
                 "\(folder.path) has a backup of the cluster \(content.clusterID), but this is "
@@ -75,6 +76,7 @@ public final class BackupRun {
         try await checkIDs(topics)
         content.commits = commits
         try await readClusterSettings()
+        content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: observer.warn)
         if isComplete { content.completed = start }
         try folder.write(content)
         try folder.tidy(content)
@@ -285,12 +287,14 @@ public final class BackupRun {
         }
         var commits: [BackupContent.Commit] = []
         for group in groups.found {
-            let offsets = try await Admin(sharingTimeoutOf: client).groupOffsets(of: group.id)
+            let offsets = try await Admin(sharingTimeoutOf: client).offsets(
+                of: group.id, isShareGroup: group.isShareGroup)
             for partition in offsets.keys.inOrder() where topics.contains(partition.topic) {
                 guard let found = offsets[partition] else { continue }
                 commits.append(
                     BackupContent.Commit(
-                        group: group.id, partition: partition, offset: found.offset, metadata: found.metadata)
+                        group: group.id, partition: partition, offset: found.offset, metadata: found.metadata,
+                        isShared: group.isShareGroup)
                 )
             }
         }
@@ -313,8 +317,8 @@ public final class BackupRun {
     }
 
     /// Settings that were changed for this resource itself. Passwords cannot be read.
-    private static func changed(_ settings: [ConfigEntry]) -> [BackupContent.ChangedSetting] {
-        let sources = ["DYNAMIC_TOPIC_CONFIG", "DYNAMIC_DEFAULT_BROKER_CONFIG"]
+    static func changed(_ settings: [ConfigEntry]) -> [BackupContent.ChangedSetting] {
+        let sources = ["DYNAMIC_TOPIC_CONFIG", "DYNAMIC_DEFAULT_BROKER_CONFIG", "GROUP_CONFIG"]
         return settings.compactMap { entry in
             guard sources.contains(entry.source), let value = entry.value, !entry.isSensitive else {
                 return nil

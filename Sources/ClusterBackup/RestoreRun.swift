@@ -72,6 +72,7 @@ public final class RestoreRun {
         for topic in restored { try await topic.finish() }
         try await restoreCommits()
         if isWhole { try await restoreClusterSettings(target) }
+        await restoreGroupSettings()
         return CopySummary(
             byteCount: progress.byteCount, topicCount: restored.count + complete.count,
             recordCount: complete.flatMap(\.partitions).reduce(total) { $0 + $1.recordCount },
@@ -242,15 +243,17 @@ public final class RestoreRun {
             $0.key < $1.key
         }) {
             let admin = Admin(sharingTimeoutOf: client)
-            let present = try await admin.groupOffsets(of: group)
-            var offsets: [TopicPartition: GroupOffset] = [:]
-            for commit in commits where present[commit.partition] == nil {
-                guard let offset = translated[commit.partition]?[commit.offset] else { continue }
-                offsets[commit.partition] = GroupOffset(offset: offset, metadata: commit.metadata)
-            }
-            if offsets.isEmpty { continue }
+            let isShared = commits.contains(where: \.isShared)
             do {
-                for (partition, result) in try await admin.setGroupOffsets(of: group, offsets) {
+                let present = try await admin.offsets(of: group, isShareGroup: isShared)
+                var offsets: [TopicPartition: GroupOffset] = [:]
+                for commit in commits where present[commit.partition] == nil {
+                    guard let offset = translated[commit.partition]?[commit.offset] else { continue }
+                    offsets[commit.partition] = GroupOffset(offset: offset, metadata: commit.metadata)
+                }
+                if offsets.isEmpty { continue }
+                let results = try await admin.setOffsets(of: group, isShareGroup: isShared, offsets)
+                for (partition, result) in results {
                     if case .failure(let error) = result {
                         complain("group \(group), \(partition): \(error)")
                     }
@@ -258,6 +261,14 @@ public final class RestoreRun {
             } catch {
                 complain("group \(group): \(error)")
             }
+        }
+    }
+
+    /// After the settings of the cluster, which may allow the name of a dead-letter topic.
+    private func restoreGroupSettings() async {
+        let readers = NameSet(content.commits.filter { translated[$0.partition] != nil }.map(\.group))
+        for entry in content.groupSettings where isWhole || readers.contains(entry.group) {
+            do { try await entry.restore(client) } catch { complain("group \(entry.group): \(error)") }
         }
     }
 

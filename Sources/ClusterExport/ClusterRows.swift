@@ -156,7 +156,8 @@ public struct ClusterRows {
                     .number(group.coordinator),
                 ])
             await attempt("offsets of group \(group.id)") { _ in
-                committed.append((group.id, try await admin.groupOffsets(of: group.id)))
+                let offsets = try await admin.offsets(of: group.id, isShareGroup: group.isShareGroup)
+                committed.append((group.id, offsets))
             }
         }
         // The ends are read after the committed offsets, so that a lag is never too small.

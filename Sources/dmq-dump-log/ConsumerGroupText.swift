@@ -40,7 +40,7 @@ extension InternalTopic {
         }
     }
 
-    private static func fields<Key: Message, Value: Message>(
+    static func fields<Key: Message, Value: Message>(
         _ keyType: Key.Type, _ key: [UInt8], _ valueType: Value.Type, _ value: [UInt8]?
     ) -> [DumpField]? {
         guard let key = try? Key(decodingVersioned: key.span.bytes) else { return nil }

@@ -30,6 +30,7 @@ extension InternalTopic {
     static func fields(of message: Any) -> DumpValue {
         var fields: [DumpField] = []
         for child in Mirror(reflecting: message).children {
+            if let tags = child.value as? [UnknownTaggedField] { fields += shareStateFields(tags) }
             guard let label = child.label, label != "unknownTaggedFields" else { continue }
             fields.append(DumpField(kafkaName(label), value(child.value)))
         }
@@ -57,6 +58,7 @@ extension InternalTopic {
         case let text as String: return .text(text)
         // Any empty list could be taken for bytes.
         case let bytes as [UInt8] where type(of: value) == [UInt8].self: return ByteFormat.base64.value(bytes)
+        case let offset as Offset: return .integer(offset.rawValue)
         case let id as ProducerID: return .integer(id.rawValue)
         case let epoch as LeaderEpoch: return .integer(Int64(epoch.rawValue))
         case let described as any CustomStringConvertible & RawRepresentable:

@@ -23,7 +23,7 @@ enum NameKind: String, CaseIterable {
         case .brokerSettings: return SettingTable.brokerSettings.map(\.name).sorted()
         case .settings:
             let all = SettingTable.topicSettings + SettingTable.brokerSettings
-            return NameSet(all.map(\.name)).sorted()
+            return NameSet(all.map(\.name) + GroupSetting.all.map(\.name)).sorted()
         case .quotas: return Self.quotaNames
         case .operations: return AclArguments.operationNames
         case .topics, .groups, .brokers: return try await clusterNames()

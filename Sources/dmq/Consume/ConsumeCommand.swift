@@ -9,6 +9,10 @@ enum ConsumeCommand {
     static let command = Subcommand(description: description) { command in
         let options = try ConsumeOptions(command)
         return try await ClientOptions.withClient(command) { client in
+            if let group = options.shareGroup {
+                try await ShareConsumeRun(group: group, options: options, client: client).run()
+                return 0
+            }
             let isComplete =
                 options.group == nil
                 ? try await ConsumeRun(options, client).run()
@@ -44,6 +48,9 @@ enum ConsumeCommand {
                 summary: "share the partitions with other members of a consumer group, continue after the "
                     + "offsets that it has committed, and commit what is printed"),
             CommandOption(
+                "share", .text, placeholder: "GROUP",
+                summary: "take records from the queue of a share group, and accept what is printed"),
+            CommandOption(
                 "format", short: "f", .text, default: "%v\\n",
                 summary: "how to print a record: \(RecordFormatter.help)"),
             CommandOption("committed", .flag, summary: "skip records of open and aborted transactions"),
@@ -57,12 +64,15 @@ enum ConsumeCommand {
             CommandExample("dmq consume 'events-*' --from-time 5m", "several topics, the last five minutes"),
             CommandExample("dmq consume events --last 10 -e -f '%t/%p@%o %D %k=%v\\n'", "the last ten"),
             CommandExample("dmq consume events --group readers", "as a member of a consumer group"),
+            CommandExample("dmq consume jobs --share workers -n 1", "takes one record from a queue"),
             CommandExample("dmq consume events -e --json", "one JSON object per record"),
         ],
         notes: [
             "With --exit, partitions that are not available are listed on the standard error after the "
                 + "records of the others, and the exit status is 1.",
             "With --group, --from is for partitions without a committed offset.",
+            "With --share, a new group begins at the end unless its share.auto.offset.reset says "
+                + "otherwise, and --exit waits until all records are finished or delayed.",
         ])
 }
 
@@ -74,6 +84,7 @@ struct ConsumeOptions {
     let count: Int
     let exits: Bool
     let group: String?
+    let shareGroup: String?
     let writesJSON: Bool
     let formatter: RecordFormatter
     let configuration: ConsumerConfiguration
@@ -94,6 +105,7 @@ struct ConsumeOptions {
                 option: "--group", value: group,
                 reason: "the group chooses the partitions; leave out --partition")
         }
+        shareGroup = try Self.shareGroup(command)
         writesJSON = command.flag("json")
         formatter = try RecordFormatter(command.text("format"))
         timeoutMilliseconds = command.duration("timeout").wholeMilliseconds
@@ -103,6 +115,16 @@ struct ConsumeOptions {
         // Retention may have deleted the records after a committed offset.
         if group != nil { configuration.resetPosition = start == .latest ? .latest : .earliest }
         self.configuration = configuration
+    }
+
+    private static func shareGroup(_ command: ParsedCommand) throws(CommandLineError) -> String? {
+        guard let group = command.textIfGiven("share") else { return nil }
+        if group.isEmpty { throw .badValue(option: "--share", value: group, reason: "a group needs a name") }
+        let others = ["group", "partition", "from", "from-beginning", "from-time", "last", "committed"]
+        guard let other = others.first(where: command.has) else { return group }
+        throw .badValue(
+            option: "--share", value: group,
+            reason: "the group decides what is read; leave out --\(other), and see dmq config list --group")
     }
 
     private static func start(_ command: ParsedCommand) throws(CommandLineError) -> StartPosition {

@@ -10,7 +10,8 @@ final class RecordPrinter {
     private let decompressor = Decompressor()
     private var text: [UInt8] = []
     private var json = JSONText()
-    private var left: Int
+    /// How many more records `--count` allows.
+    private(set) var left: Int
 
     init(_ options: ConsumeOptions) {
         self.options = options
@@ -23,17 +24,38 @@ final class RecordPrinter {
     /// Prints records before `end`, and flushes the output.
     /// - Returns: the offset after the last printed record, or the next offset to read if all were printed.
     func print(_ records: FetchedRecords, before end: Offset) throws -> Offset {
-        var position = records.nextPosition
+        let stop = try printEach(of: records.partition, before: end) { visit in
+            try records.forEach(decompressor) { record, type in visit(record, type, nil) }
+        }
+        return min(stop, records.nextPosition)
+    }
+
+    /// Prints acquired records, and flushes the output.
+    /// - Returns: an offset before which all were printed.
+    func print(_ batch: ShareBatch) throws -> Offset {
+        try printEach(of: batch.partition, before: Offset(.max)) { visit in
+            try batch.forEach(decompressor) { record, type, count in visit(record, type, count) }
+        }
+    }
+
+    /// Gets a record with its delivery count, and returns false to stop.
+    private typealias Visitor = (borrowing RecordView, TimestampType, Int?) -> Bool
+
+    /// - Returns: the offset of the first record that was not printed, or the greatest offset.
+    private func printEach(
+        of partition: TopicPartition, before end: Offset, _ forEach: (Visitor) throws -> Void
+    ) throws -> Offset {
+        var position = Offset(.max)
         var failure: (any Error)?
-        do throws(ClientError) {
-            try records.forEach(decompressor) { record, type in
+        do {
+            try forEach { record, type, deliveryCount in
                 if left == 0 || record.offset >= end {
-                    position = min(position, record.offset)
+                    position = record.offset
                     return false
                 }
                 left -= 1
                 do {
-                    try write(record, type, records.partition)
+                    try write(record, type, partition, deliveryCount)
                     return true
                 } catch {
                     failure = error
@@ -54,16 +76,18 @@ final class RecordPrinter {
     }
 
     private func write(
-        _ record: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition
+        _ record: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
+        _ deliveryCount: Int?
     ) throws {
-        if options.writesJSON { return try writeJSON(record, type, partition) }
+        if options.writesJSON { return try writeJSON(record, type, partition, deliveryCount) }
         text.removeAll(keepingCapacity: true)
         options.formatter.append(record, partition, to: &text)
         try output.write(text)
     }
 
     private func writeJSON(
-        _ view: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition
+        _ view: borrowing RecordView, _ type: TimestampType, _ partition: TopicPartition,
+        _ deliveryCount: Int?
     ) throws {
         let record = Record(view)
         json.removeAll()
@@ -73,17 +97,25 @@ final class RecordPrinter {
             json.field("offset", record.offset.rawValue)
             json.field("timestamp", record.timestamp.rawValue)
             json.field("timestampType", type.name)
-            json.bytesField("key", record.key)
-            json.bytesField("value", record.value)
-            json.array("headers") { json in
-                for header in record.headers {
-                    json.object { json in
-                        json.field("key", header.name)
-                        json.bytesField("value", header.value)
-                    }
+            if let deliveryCount { json.field("deliveryCount", deliveryCount) }
+            json.contentFields(of: record)
+        }
+        try output.line(json.text)
+    }
+}
+
+extension JSONText {
+    /// Writes the key, value and headers of a record.
+    mutating func contentFields(of record: Record) {
+        bytesField("key", record.key)
+        bytesField("value", record.value)
+        array("headers") { json in
+            for header in record.headers {
+                json.object { json in
+                    json.field("key", header.name)
+                    json.bytesField("value", header.value)
                 }
             }
         }
-        try output.line(json.text)
     }
 }

@@ -4,10 +4,11 @@ import DMQClient
 import RecordFormat
 import SystemIO
 
-/// `dmq group`: shows consumer groups, and changes their committed offsets.
+/// `dmq group`: shows consumer groups and share groups, and changes their offsets.
 enum GroupCommand {
     private enum Action: String, CommandAction {
-        case list, describe, delete
+        case list, describe, delete, redrive
+        case deadLetters = "dead-letters"
         case resetOffsets = "reset-offsets"
         case deleteOffsets = "delete-offsets"
     }
@@ -18,6 +19,10 @@ enum GroupCommand {
             case .list: try await list(command, Admin(client, command), output)
             case .describe: try await GroupReport(command, client, output).run()
             case .resetOffsets: try await OffsetReset(command, client, output).run()
+            case .deadLetters:
+                try await DeadLetterCommand(command: command, client: client, output: output).show()
+            case .redrive:
+                try await DeadLetterCommand(command: command, client: client, output: output).redrive()
             case .delete: try await delete(command, Admin(client, command), output)
             case .deleteOffsets: try await deleteOffsets(command, Admin(client, command), output)
             }
@@ -29,7 +34,7 @@ enum GroupCommand {
         summary: "only this topic, or these partitions of it")
 
     private static let description = CommandDescription(
-        name: "group", summary: "Shows consumer groups, and changes their committed offsets.",
+        name: "group", summary: "Shows consumer groups and share groups, and changes their offsets.",
         options: ClientOptions.all + [ClientOptions.json],
         subcommands: [
             CommandDescription(
@@ -49,7 +54,8 @@ enum GroupCommand {
                 notes: [
                     "Lag counts offsets up to the high watermark, as Kafka's tools do. The metric "
                         + "dmq_consumer_lag_records counts readable records, so it is lower with "
-                        + "transactions or compaction."
+                        + "transactions or compaction.",
+                    "For a share group it shows the waiting, in-flight, delayed and dead records.",
                 ]),
             CommandDescription(
                 name: "reset-offsets",
@@ -69,6 +75,8 @@ enum GroupCommand {
                     CommandOption(
                         "shift-by", .text, placeholder: "COUNT",
                         summary: "forward by this number of records, or back: --shift-by=-10"),
+                    CommandOption(
+                        "share", .flag, summary: "if the group does not exist, create a share group"),
                     CommandOption("execute", .flag, summary: "change the offsets"),
                     CommandOption(
                         "dry-run", .flag, summary: "only show the new offsets, even with --execute"),
@@ -93,6 +101,7 @@ enum GroupCommand {
                         repeats: true, summary: "all partitions of the topic, or these ones"),
                     DryRun.option,
                 ], arguments: CommandArguments("GROUP", count: 1...1, "ID of the group")),
+            DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
         ])
 
     // MARK: list
@@ -155,12 +164,19 @@ enum GroupCommand {
     ) async throws -> Bool {
         let group = command.arguments[0]
         let choice = try PartitionChoice(command.texts("topic"))
-        let stored = try await admin.groupOffsets(of: group)
+        let isShareGroup = try await admin.describeGroup(group).isShareGroup
+        if isShareGroup, choice.topics.values.contains(where: { $0 != nil }) {
+            throw CommandFailure(
+                "a share group deletes the offsets of whole topics; leave out the partitions")
+        }
+        let stored = try await admin.offsets(of: group, isShareGroup: isShareGroup)
         let chosen = stored.keys.filter(choice.contains).inOrder()
         if chosen.isEmpty {
             throw CommandFailure("group \(group) has no committed offsets for \(choice)")
         }
-        let results = command.isDryRun ? [:] : try await admin.deleteGroupOffsets(of: group, chosen)
+        let results =
+            command.isDryRun
+            ? [:] : try await admin.deleteOffsets(of: group, isShareGroup: isShareGroup, chosen)
         var isClean = true
         for partition in chosen {
             switch command.isDryRun ? .success(()) : results[partition] {

@@ -47,12 +47,19 @@ struct GroupReport {
                 continue
             }
             var unavailable = Unavailable()
-            let lines = command.flag("members") ? [] : try await lines(group, admin, &unavailable)
+            var lines: [Line] = []
+            var queue: QueueReport?
+            switch (command.flag("members"), group.isShareGroup) {
+            case (true, _): break
+            case (false, true): queue = try await QueueReport(group: id, admin, &unavailable)
+            case (false, false): lines = try await self.lines(group, admin, &unavailable)
+            }
             let now = Timestamp(SystemClock().wallClockMilliseconds())
             if command.flag("json") {
-                try json(group, lines, now)
+                try json(group, lines, queue, now)
             } else {
                 try text(group, lines, now)
+                try queue?.write(to: output)
             }
             try output.flush()
             unavailable.complain()
@@ -114,7 +121,9 @@ struct GroupReport {
 
     // MARK: JSON
 
-    private func json(_ group: GroupDescription, _ lines: [Line], _ now: Timestamp) throws {
+    private func json(_ group: GroupDescription, _ lines: [Line], _ queue: QueueReport?, _ now: Timestamp)
+        throws
+    {
         try output.json { json in
             json.field("group", group.id)
             json.field("state", group.state)
@@ -144,6 +153,7 @@ struct GroupReport {
                 }
             }
             if command.flag("members") { return }
+            if let queue { return queue.write(to: &json) }
             json.array("offsets") { json in
                 for line in lines {
                     json.object { json in
@@ -172,8 +182,9 @@ struct GroupReport {
         let count = counted(group.members.count, "member")
         let assignor = group.assignor.isEmpty ? "" : "  assignor \(group.assignor)"
         let epochs = group.epochs.map { "  epoch \($0.group), assigned \($0.assignment)" } ?? ""
+        let kind = group.isShareGroup ? "share group" : "group"
         let kept = "coordinator \(group.coordinator)" + (lines.isEmpty ? "" : "  lag in offsets")
-        try output.line("group \(group.id)  \(group.state)  \(count)\(assignor)\(epochs)  \(kept)")
+        try output.line("\(kind) \(group.id)  \(group.state)  \(count)\(assignor)\(epochs)  \(kept)")
         if command.flag("members") { return try members(group) }
         if lines.isEmpty { return }
         var table = TextTable(
@@ -186,15 +197,15 @@ struct GroupReport {
             table.append([
                 "\(line.partition)", line.committed.map { "\($0)" } ?? "-", line.end.map { "\($0)" } ?? "-",
                 line.lag.map { "\($0)" } ?? "-",
-                Self.behind(line, now),
+                Self.ageText(Self.age(line, now)),
                 line.member?.clientID ?? "-", line.member?.host ?? "-", line.member?.id ?? "-",
             ])
         }
         try output.write(Array(table.shown.utf8))
     }
 
-    private static func behind(_ line: Line, _ now: Timestamp) -> String {
-        guard let milliseconds = age(line, now) else { return "-" }
+    static func ageText(_ milliseconds: Int64?) -> String {
+        guard let milliseconds else { return "-" }
         if milliseconds == 0 { return "0 s" }
         return DurationText.format(nanoseconds: .nanoseconds(milliseconds: milliseconds))
     }

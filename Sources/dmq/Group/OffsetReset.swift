@@ -69,7 +69,8 @@ struct OffsetReset {
             throw CommandFailure(
                 "group \(group) has \(count), which would overwrite the offsets; stop them first")
         }
-        let stored = try await admin.groupOffsets(of: group)
+        let isShareGroup = described.isShareGroup || command.flag("share")
+        let stored = try await admin.offsets(of: group, isShareGroup: isShareGroup)
         let all = try await partitions(stored.keys.filter(choice.contains))
         if all.isEmpty {
             throw CommandFailure(
@@ -82,8 +83,9 @@ struct OffsetReset {
         var results: [TopicPartition: Result<Void, ClientError>] = [:]
         if executes && !changes.isEmpty {
             let offsets = changes.map { ($0.partition, GroupOffset(offset: $0.to)) }
-            results = try await admin.setGroupOffsets(
-                of: group, Dictionary(offsets, uniquingKeysWith: { first, _ in first }))
+            results = try await admin.setOffsets(
+                of: group, isShareGroup: isShareGroup,
+                Dictionary(offsets, uniquingKeysWith: { first, _ in first }))
         }
         for partition in found.deleted {
             Program.complain("\(partition) does not exist any more; its offset stays as it is")

@@ -3,7 +3,7 @@ internal import CommandLineKit
 @_spi(Commands) import DMQClient
 import SystemIO
 
-/// `dmq config`: shows and changes the settings of topics, brokers and client metrics.
+/// `dmq config`: shows and changes the settings of topics, groups, brokers and client metrics.
 enum ConfigCommand {
     private enum Action: String, CommandAction {
         case list, get, set, subscriptions
@@ -22,11 +22,15 @@ enum ConfigCommand {
     }
 
     private static let description = CommandDescription(
-        name: "config", summary: "Shows and changes the settings of topics, brokers and client metrics.",
+        name: "config",
+        summary: "Shows and changes the settings of topics, groups, brokers and client metrics.",
         options: ClientOptions.all + [
             ClientOptions.json,
             CommandOption(
                 "topic", short: "t", .text, placeholder: "TOPIC", summary: "the settings of a topic"),
+            CommandOption(
+                "group", short: "g", .text, placeholder: "GROUP",
+                summary: "the settings of a group, which need not exist yet"),
             CommandOption(
                 "broker", .text, placeholder: "ID",
                 summary: "the settings of a broker; \"all\": the defaults of all brokers"),
@@ -51,6 +55,9 @@ enum ConfigCommand {
                 examples: [
                     CommandExample("dmq config set --topic events retention.ms=7d", "a week"),
                     CommandExample("dmq config set --topic events retention.ms=", "the default again"),
+                    CommandExample(
+                        "dmq config set --group workers dmq.share.retry.backoff.ms=5s",
+                        "a pause between attempts"),
                     CommandExample("dmq config set --client-metrics all 'metrics=*'", "from every client"),
                 ]),
             CommandDescription(
@@ -75,7 +82,7 @@ enum ConfigCommand {
         return 0
     }
 
-    /// Runs a subcommand that is about the settings of one topic, broker or subscription.
+    /// Runs a subcommand that is about the settings of one topic, group, broker or subscription.
     private static func withTarget(
         _ command: ParsedCommand, _ body: (ParsedCommand, Admin, ConfigTarget, Output) async throws -> Void
     ) async throws -> Int32 {

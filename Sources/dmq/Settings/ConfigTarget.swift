@@ -9,15 +9,17 @@ enum ConfigTarget: CustomStringConvertible {
     case subscription(String)
 
     init(_ command: ParsedCommand) throws(CommandLineError) {
-        let given = ["topic", "broker", "client-metrics"].filter { command.textIfGiven($0) != nil }
+        let given = ["topic", "group", "broker", "client-metrics"].filter { command.textIfGiven($0) != nil }
         guard let option = given.last, let text = command.textIfGiven(option) else {
-            throw .missingOption("--client-metrics NAME, --topic TOPIC or --broker", expected: "ID")
+            throw .missingOption(
+                "--group GROUP, --client-metrics NAME, --topic TOPIC or --broker", expected: "ID")
         }
         if given.count > 1 {
             throw .badValue(option: "--\(option)", value: text, reason: "--\(given[0]) is given as well")
         }
         switch option {
         case "topic": self = .resource(.topic(text))
+        case "group": self = .resource(.group(text))
         case "broker":
             guard text == "all" || Int32(text) ?? -1 >= 0 else {
                 throw .badValue(option: "--broker", value: text, reason: "use a broker's ID or all")
@@ -36,6 +38,12 @@ enum ConfigTarget: CustomStringConvertible {
 
     /// A value as brokers store it, see `Setting.stored`.
     func stored(_ setting: (name: String, value: String)) -> String {
+        if case .resource(.group) = self {
+            guard setting.name.hasSuffix(".ms"),
+                let number = try? SettingUnit.milliseconds.read(setting.value)
+            else { return setting.value }
+            return String(number)
+        }
         if case .resource(let resource) = self { return Setting.stored(setting, resource.settingScope).value }
         let descriptor = ClientMetricsSettings.descriptor(setting.name)
         return (try? descriptor?.text(fromCommandLine: setting.value)) ?? setting.value

@@ -1,0 +1,152 @@
+import Base
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+import RecordFormat
+internal import TextFormats
+
+/// `dmq group dead-letters` and `dmq group redrive`.
+struct DeadLetterCommand {
+    private static let groupArgument = CommandArguments("GROUP", count: 1...1, "ID of a share group")
+    private static let count = CommandOption(
+        "count", short: "n", .integer(1...Int.max), summary: "at most this number of dead letters")
+
+    static let showDescription = CommandDescription(
+        name: "dead-letters", summary: "Shows the records that a share group has given up, and why.",
+        options: [count, CommandOption("all", .flag, summary: "also those that were sent back")],
+        arguments: groupArgument,
+        examples: [CommandExample("dmq group dead-letters workers --json", "with whole values and headers")])
+
+    static let redriveDescription = CommandDescription(
+        name: "redrive", summary: "Sends the dead letters of a share group back to their partitions.",
+        options: [count, DryRun.option], arguments: groupArgument,
+        examples: [CommandExample("dmq group redrive workers -n 1", "tries one of them again")],
+        notes: [
+            "They become new records, which all readers of the topic get. The share group GROUP.redrive "
+                + "stores which were sent. After an interrupted run some may be sent twice."
+        ])
+
+    /// Of a key or value in the table.
+    private static let shownByteCount = 60
+    /// A longer list is printed as several tables.
+    private static let tableRowCount = 10_000
+
+    let command: ParsedCommand
+    let client: Client
+    let output: Output
+
+    private var group: String { command.arguments[0] }
+
+    private func makeReader(includesSent: Bool) async throws -> DeadLetterReader {
+        try await DeadLetterReader(
+            group: group, includesSent: includesSent, limit: command.integerIfGiven("count") ?? .max, client)
+    }
+
+    // MARK: dead-letters
+
+    func show() async throws -> Bool {
+        let reader = try await makeReader(includesSent: command.flag("all"))
+        var originals = OriginalRecords(client)
+        var rows: [[String]] = []
+        while let entries = try await reader.next() {
+            for entry in entries {
+                let content = try await originals.content(of: entry.letter)
+                if command.flag("json") {
+                    try writeJSON(entry, content)
+                } else {
+                    rows.append(Self.row(entry, content))
+                }
+            }
+            if rows.count >= Self.tableRowCount { try writeTable(exchange(&rows, with: [])) }
+        }
+        if !rows.isEmpty { try writeTable(rows) }
+        return true
+    }
+
+    private static func row(_ entry: DeadLetterReader.Entry, _ content: Record?) -> [String] {
+        func text(_ bytes: [UInt8]?) -> String {
+            guard let bytes else { return content == nil ? "(deleted)" : "-" }
+            let start = String(decoding: bytes.prefix(shownByteCount), as: UTF8.self)
+            return bytes.count > shownByteCount ? "\(start)..." : start
+        }
+        let letter = entry.letter
+        let time = CalendarTime.text(ofMilliseconds: entry.time.rawValue) ?? "-"
+        let attempts = letter.deliveryCount.map { "\($0)" } ?? "-"
+        return [
+            time, "\(letter.partition)", "\(letter.offset)", attempts, letter.reason ?? "-",
+            text(content?.key),
+            text(content?.value),
+        ]
+    }
+
+    private func writeTable(_ rows: [[String]]) throws {
+        var table = TextTable(columns: [
+            ("time", .left), ("partition", .left), ("offset", .right), ("attempts", .right),
+            ("reason", .left),
+            ("key", .left), ("value", .left),
+        ])
+        for row in rows { table.append(row) }
+        try output.write(Array(table.shown.utf8))
+    }
+
+    private func writeJSON(_ entry: DeadLetterReader.Entry, _ content: Record?) throws {
+        try output.json { json in
+            json.field("topic", entry.letter.partition.topic)
+            json.field("partition", entry.letter.partition.partition)
+            json.field("offset", entry.letter.offset.rawValue)
+            json.field("timestamp", entry.time.rawValue)
+            json.field("deliveryCount", entry.letter.deliveryCount)
+            json.field("reason", entry.letter.reason)
+            if let content { json.contentFields(of: content) }
+        }
+    }
+
+    // MARK: redrive
+
+    /// - Returns: whether no letter was skipped.
+    func redrive() async throws -> Bool {
+        let reader = try await makeReader(includesSent: false)
+        // Whoever may write dead letters must not be able to direct this user's writes to any topic.
+        let partitions = Set(try await Admin(client).shareGroupOffsets(of: group).keys)
+        if partitions.isEmpty { throw CommandFailure("there is no share group \(group) that reads a topic") }
+        // A missing permission shows before anything is sent.
+        if !command.isDryRun { try await reader.saveProgress() }
+        var configuration = ProducerConfiguration()
+        configuration.requestByteCount = 32 << 20
+        let producer = try Producer(client, configuration)
+        var originals = OriginalRecords(client)
+        var (sentCount, skippedCount) = (0, 0)
+        while let entries = try await reader.next() {
+            for (letter, _) in entries {
+                let isRead = partitions.contains(letter.partition)
+                guard isRead, let record = try await originals.content(of: letter) else {
+                    let reason = isRead ? "it is deleted, and has no copy" : "the group does not read that"
+                    Program.complain("offset \(letter.offset) of \(letter.partition) is skipped: \(reason)")
+                    skippedCount += 1
+                    continue
+                }
+                sentCount += 1
+                if command.isDryRun { continue }
+                try await producer.enqueue(
+                    topic: letter.partition.topic, partition: letter.partition.partition, key: record.key,
+                    value: record.value, headers: record.headers)
+            }
+            try await producer.flush()
+            if !command.isDryRun { try await reader.saveProgress() }
+        }
+        try report(sentCount: sentCount, skippedCount: skippedCount)
+        return skippedCount == 0
+    }
+
+    private func report(sentCount: Int, skippedCount: Int) throws {
+        guard command.flag("json") else {
+            return try output.line("\(counted(sentCount, "dead letter")) \(command.outcome("sent back"))")
+        }
+        try output.json { json in
+            json.field("group", group)
+            json.field("sent", sentCount)
+            json.field("skipped", skippedCount)
+            json.field("executed", !command.isDryRun)
+        }
+    }
+}

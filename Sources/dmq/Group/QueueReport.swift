@@ -1,0 +1,74 @@
+import Base
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+import RecordFormat
+internal import TextFormats
+
+/// The partitions of a share group in `dmq group describe`.
+struct QueueReport {
+    private let rows: [(partition: TopicPartition, offset: ShareGroupOffset)]
+
+    init(group: String, _ admin: Admin, _ unavailable: inout Unavailable) async throws {
+        let offsets = unavailable.separateErrors(try await admin.shareGroupOffsets(of: group))
+        rows = offsets.keys.inOrder().compactMap { partition in offsets[partition].map { (partition, $0) } }
+    }
+
+    func write(to json: inout JSONText) {
+        json.array("offsets") { json in
+            for (partition, offset) in rows {
+                json.object { json in
+                    json.field("topic", partition.topic)
+                    json.field("partition", partition.partition)
+                    json.field("start", offset.startOffset?.rawValue)
+                    json.field("lag", offset.lag)
+                    json.field("lagMilliseconds", offset.figures?.oldestAgeMilliseconds)
+                    json.field("waiting", offset.figures?.waiting)
+                    json.field("inFlight", offset.figures?.inFlight)
+                    json.field("delayed", offset.figures?.delayed)
+                    json.field("dead", offset.figures?.dead)
+                    json.field("archiving", offset.figures?.archiving)
+                    json.field("blocked", offset.figures?.blocked)
+                    json.bytesField("blockingKey", offset.figures?.blockingKey)
+                }
+            }
+        }
+    }
+
+    func write(to output: Output) throws {
+        if rows.isEmpty { return }
+        var table = TextTable(columns: [
+            ("partition", .left), ("start", .right), ("lag", .right), ("waiting", .right),
+            ("in flight", .right),
+            ("delayed", .right), ("dead", .right), ("oldest", .right), ("", .left),
+        ])
+        for (partition, offset) in rows {
+            let figures = offset.figures
+            let numbers: [Int64?] = [
+                offset.startOffset?.rawValue, offset.lag, figures?.waiting, figures?.inFlight,
+                figures?.delayed,
+                figures?.dead,
+            ]
+            var cells = ["\(partition)"]
+            for number in numbers { cells.append(number.map { "\($0)" } ?? "-") }
+            cells.append(GroupReport.ageText(figures?.oldestAgeMilliseconds))
+            cells.append(figures.map(Self.obstacles) ?? "")
+            table.append(cells)
+        }
+        try output.write(Array(table.shown.utf8))
+    }
+
+    private static func obstacles(_ figures: QueueFigures) -> String {
+        var notes: [String] = []
+        if figures.archiving > 0 {
+            notes.append("\(counted(figures.archiving, "dead letter")) not written yet")
+        }
+        if figures.blocked > 0 {
+            let key = figures.blockingKey.map {
+                ", most by key \(String(decoding: $0.prefix(60), as: UTF8.self))"
+            }
+            notes.append("\(figures.blocked) blocked\(key ?? "")")
+        }
+        return notes.joined(separator: "; ")
+    }
+}
