@@ -3,6 +3,7 @@
 import pytest
 
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
+from test_queue_tools import SMALL, Queue
 
 
 @pytest.mark.seconds(40)
@@ -37,6 +38,14 @@ def test_users_acls_quotas_and_transactions_are_managed_by_keyboard_behind_a_pro
 def test_records_are_ordered_linked_and_exported_and_charts_are_read(system):
     broker = system.broker()
     system.script("console_records.py", broker.address, system.new_path("downloads"))
+    assert broker.stop() == 0
+
+
+@pytest.mark.seconds(10)
+def test_a_queue_shows_what_holds_it_up_and_is_deleted(system):
+    broker, key = system.broker(SMALL), "<b>key</b>"
+    Queue(system, broker.address).with_each_state(key)
+    system.script("console_queues.py", broker.address, key)
     assert broker.stop() == 0
 
 

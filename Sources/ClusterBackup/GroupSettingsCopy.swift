@@ -12,7 +12,8 @@ struct GroupSettingsCopy: Equatable {
         let resources: [ConfigResource]
         do {
             resources = try await Admin(sharingTimeoutOf: client).listConfigResources()
-        } catch .link(.unsupportedAPI) {
+        } catch {
+            guard case .link(.unsupportedAPI) = error else { throw error }
             return []
         }
         var copies: [GroupSettingsCopy] = []

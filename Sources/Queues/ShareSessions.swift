@@ -23,6 +23,8 @@ public struct ShareMember: Equatable, Sendable {
     public let id: String
     /// Grows with each session of the broker, so that the end of one leaves the locks of the next alone.
     public let session: Int
+    /// False for a request with `ShareSessions.sessionlessEpoch`.
+    public var hasSession = true
 }
 
 /// The share sessions of a broker (KIP-932): one for each group and member, with the partitions it fetches.
@@ -41,6 +43,8 @@ public struct ShareSessions: Sendable {
 
     public static let openingEpoch: Int32 = 0
     public static let closingEpoch: Int32 = -1
+    /// dmq only: the request stands alone. Its locks do not end with the connection, and no session is stored.
+    public static let sessionlessEpoch = Int32.min
 
     private let sessionLimit: Int
     private let partitionLimit: Int
@@ -66,6 +70,10 @@ public struct ShareSessions: Sendable {
         group: String, member: String, epoch: Int32, connection: Int, adding: [PartitionID] = [],
         forgetting: [PartitionID] = []
     ) throws(QueueRefusal) -> (member: ShareMember, partitions: [PartitionID]) {
+        if epoch == Self.sessionlessEpoch {
+            let member = ShareMember(group: group, id: member, session: makeNumber(), hasSession: false)
+            return (member, adding.sorted())
+        }
         let key = Key(group: ExactName(group), member: ExactName(member))
         var session: Session
         if epoch == Self.openingEpoch {

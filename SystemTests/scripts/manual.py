@@ -98,6 +98,7 @@ PAGES = {
     "operations": ("seq 1000 > big.log", ""),
     "installation": ("install machine1 127.0.0.1:PORT0", ""),
     "quotas": ("dmq server", ""),
+    "queues": ("", ""),
     "disks": ("""
         mkdir disk1 disk2
         dmq server --listen 127.0.0.1:PORT0 --set log.dirs=$PWD/disk1,$PWD/disk2/dmq

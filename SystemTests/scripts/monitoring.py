@@ -216,6 +216,8 @@ def main():
     for name, replicas in TOPICS.items():
         client.create_topics([admin.NewTopic(name, 2, replicas)])[name].result(PATIENCE_SECONDS)
     check_lag(cluster)
+    subprocess.run(
+        [options.program, "consume", "orders", "--share", "workers", "--exit", "-b", cluster.bootstrap], check=True)
     check_format(cluster)
     metrics = check_page(cluster, options.rewrite)
     check_queries(cluster, options.directory, metrics)

@@ -81,6 +81,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+      - alert: DmqQueueBacklog
+        # A delayed record may be old by design, so the age counts only while others wait.
+        expr: >-
+          max by (job, group, topic) (dmq_share_group_oldest_record_age_seconds{group!~".+[.]redrive"}
+          * (dmq_share_group_waiting_records > bool 0)) > 600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} wait for the workers of {{ $labels.group }}"
+      - alert: DmqDeadRecords
+        expr: max by (job, group, topic) (delta(dmq_share_group_dead_records[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}"
+      - alert: DmqDeadLettersNotWritten
+        expr: max by (job, group, topic) (dmq_share_group_archiving_records) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The dead letters of {{ $labels.group }} cannot be written"
       - alert: DmqSlowProduce
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)

@@ -20,8 +20,10 @@ final class QueueAcknowledger {
         self.types = types
         let receipts = types.keys.sorted { $0.offset < $1.offset }
         unsent = Array(Dictionary(grouping: receipts, by: \.delivery).values)
-        for name in NameSet(receipts.map(\.delivery.partition.topic)) {
-            topicIDs[name] = try TopicEndpoints.describe(name, call).topicID
+        // For other topics the node answers UNKNOWN_TOPIC_ID.
+        let names = NameSet(receipts.map(\.delivery.partition.topic)).sorted()
+        for topic in try TopicEndpoints.describe(existing: names, call) {
+            topicIDs[topic.name ?? ""] = topic.topicID
         }
     }
 

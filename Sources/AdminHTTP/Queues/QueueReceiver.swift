@@ -15,7 +15,7 @@ final class QueueReceiver {
     /// The partitions of each leader.
     private let shares: [[Int32]]
     private let member: UniqueID
-    private let deadline: UInt64
+    private var deadline: UInt64
     private var turn = 0
     private var received: [(receipt: Receipt, record: Record, deliveryCount: Int16)] = []
     private var lockMilliseconds: Int32?
@@ -102,7 +102,10 @@ final class QueueReceiver {
         for data in response.responses.flatMap(\.partitions) {
             let partition = TopicPartition(topic: topic, partition: data.partitionIndex)
             let subject = RecordEndpoints.subject(partition)
-            if data.errorCode != .none {
+            if data.errorCode == .notLeaderOrFollower {
+                // The next call finds the new leader.
+                deadline = 0
+            } else if data.errorCode != .none {
                 failure = RequestRefusal(data.errorCode, data.errorMessage, subject: subject)
             }
             // Strict acquisition bounds the number of offsets by the limit.

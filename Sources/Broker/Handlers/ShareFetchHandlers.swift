@@ -1,12 +1,17 @@
 internal import Base
 internal import ClusterMetadata
 internal import Coordinators
-internal import KafkaProtocol
+public import KafkaProtocol
 internal import Queues
 internal import RecordFormat
 internal import Security
 internal import Settings
 internal import Transport
+
+extension ShareFetchRequest {
+    /// The session epoch of the REST interface, whose callers acknowledge over any connection and node.
+    public static let sessionlessEpoch = ShareSessions.sessionlessEpoch
+}
 
 /// ShareFetch and ShareAcknowledge, with which the members of share groups get records and settle them.
 enum ShareFetchHandlers {
@@ -52,7 +57,10 @@ enum ShareFetchHandlers {
         }
         let isFetching = request.maxRecords > 0 && request.maxBytes > 0 && !session.partitions.isEmpty
         // Each request begins at another partition, so that a busy one does not starve the others.
-        let first = isFetching ? Int(epoch) % session.partitions.count : 0
+        let turn =
+            session.member.hasSession
+            ? Int(epoch) : session.member.id.utf8.reduce(0) { ($0 &* 31 &+ Int($1)) & .max }
+        let first = isFetching ? turn % session.partitions.count : 0
         let fetched = isFetching ? Array(session.partitions[first...] + session.partitions[..<first]) : []
         let (parts, outcomes) = split(batches, fetched: fetched, mayRenew: request.isRenewAck, context)
         let exchange = ShareExchange(

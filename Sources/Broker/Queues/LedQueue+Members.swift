@@ -16,6 +16,8 @@ extension LedQueue {
         var fetch: ShareExchange?
         /// In monotonic milliseconds.
         let lastFetchTime: Int64
+
+        var isWaiting: Bool { (fetch?.demand.recordCount ?? 0) > 0 }
     }
 
     /// Every queue may postpone so many records, so that one group cannot stop all others on the broker.
@@ -59,7 +61,7 @@ extension LedQueue {
         if let index = line.firstIndex(where: { $0.member.session == fetch.member.session }) {
             line[index] = seat
         } else {
-            line.removeAll { $0.member.id == fetch.member.id }
+            line.removeAll { $0.member.id == fetch.member.id || (!$0.member.hasSession && !$0.isWaiting) }
             line.append(seat)
             // The group may have been empty, and its offsets reset or deleted. A write finds that out.
             if state != nil {
@@ -99,7 +101,7 @@ extension LedQueue {
         var reader = QueueReader(
             log: log, state: state, settings: settings, now: now, recordByteCount: recordByteCount)
         let absentSince = reader.now.monotonic - settings.rules.lockDuration
-        line.removeAll { $0.lastFetchTime < absentSince && ($0.fetch?.demand.recordCount ?? 0) == 0 }
+        line.removeAll { ($0.lastFetchTime < absentSince || !$0.member.hasSession) && !$0.isWaiting }
 
         let (memberCount, firstUnread) = (line.count, state.nextOffset)
         var served: [Seat] = []

@@ -49,9 +49,10 @@ public final class ShareConsumer: Sendable {
     /// The next records of any partition, in place.
     /// - Parameters:
     ///   - milliseconds: how long to wait for records; nil waits without a limit.
-    ///   - recordCount: lowers `maximumRecordCount` for the requests that this call causes.
+    ///   - recordCount: for a reader that wants only so many more. Brokers are then asked in turn, because
+    ///     releasing a surplus would use up one of its attempts.
     /// - Returns: nil if there were none in this time, or if the task was cancelled.
-    public func fetch(milliseconds: Int64?, recordCount: Int = .max) async throws(ClientError) -> ShareBatch?
+    public func fetch(milliseconds: Int64?, recordCount: Int? = nil) async throws(ClientError) -> ShareBatch?
     {
         let fetcher = fetcher
         do {

@@ -9,7 +9,8 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
     // @unchecked: `batches` and `acknowledgeFailure` have locks; the rest is touched on the lane only.
     private struct Reader {
         let arrival: PendingResult<Void>
-        let recordCount: Int
+        /// For all sessions together.
+        let recordCount: Int?
         let timer: TimerID?
     }
 
@@ -31,6 +32,8 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
 
     /// Acknowledgements wait so long for others, or for a fetch that carries them.
     private static let lingerMilliseconds: Int64 = 5
+    /// How long a broker waits for records if brokers are asked in turn.
+    private static let turnMilliseconds: Int64 = 50
 
     init(_ core: ClientCore, _ configuration: ShareConsumerConfiguration) {
         self.core = core
@@ -76,17 +79,28 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
         for leader in byLeader.keys where sessions[leader] == nil {
             sessions[leader] = ShareSession(leader, self)
         }
-        for (leader, session) in sessions { session.assign(byLeader[leader] ?? [:]) }
+        for (leader, session) in sessions { session.assigned = byLeader[leader] ?? [:] }
+        advanceSessions()
         if !missing.isEmpty { core.metadata.markStale() }
         return missing.isEmpty
     }
 
     // MARK: The reader
 
-    /// How many records a session may fetch now; nil if the reader does not wait.
-    var demand: Int? { reader?.recordCount }
+    /// What a session may fetch now; nil if the reader does not wait, or if it is the turn of another.
+    func demand(from session: ShareSession) -> (recordCount: Int, waitMilliseconds: Int64)? {
+        guard let reader, session.canFetch else { return nil }
+        let count = max(1, min(reader.recordCount ?? .max, configuration.maximumRecordCount))
+        if reader.recordCount == nil || sessions.count == 1 { return (count, configuration.waitMilliseconds) }
+        let mustYield = sessions.values.contains {
+            !$0.isOverdue && ($0.isBusy || ($0.canFetch && $0.lastFetch < session.lastFetch))
+        }
+        return mustYield ? nil : (count, Self.turnMilliseconds)
+    }
 
-    func beginWait(_ arrival: PendingResult<Void>, milliseconds: Int64?, recordCount: Int) {
+    func advanceSessions() { for session in sessions.values { session.advance() } }
+
+    func beginWait(_ arrival: PendingResult<Void>, milliseconds: Int64?, recordCount: Int?) {
         guard phase == .running else { return arrival.finish(.failure(.closed)) }
         if let error = readFailure.take() { return arrival.finish(.failure(error)) }
         guard batches.withLock({ $0.isEmpty }) else { return arrival.finish(.success(())) }
@@ -94,9 +108,8 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
         let timer = milliseconds.map {
             core.lane.schedule(afterMilliseconds: max($0, 0)) { [weak self] in self?.endWait() }
         }
-        let count = max(1, min(recordCount, configuration.maximumRecordCount))
-        reader = Reader(arrival: arrival, recordCount: count, timer: timer)
-        for session in sessions.values { session.advance() }
+        reader = Reader(arrival: arrival, recordCount: recordCount, timer: timer)
+        advanceSessions()
     }
 
     func endWait(_ outcome: Result<Void, ClientError> = .success(())) {
@@ -146,7 +159,7 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
         isLingering = true
         core.lane.schedule(afterMilliseconds: Self.lingerMilliseconds) { [self] in
             isLingering = false
-            for session in sessions.values { session.advance() }
+            advanceSessions()
         }
     }
 
@@ -174,7 +187,13 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
         guard phase == .running else { return }
         phase = .closing
         endWait(.failure(.closed))
-        inEachSession({ $0.close($1) }, then: { [self] in membership.leave(clientClosed) })
+        inEachSession {
+            $0.close($1)
+        } then: { [self] in
+            // First, so that a waiting fetch acquires nothing more.
+            links.close()
+            membership.leave(clientClosed)
+        }
     }
 
     func clientClosed() {

@@ -21,7 +21,7 @@ final class ShareSession {
     private let node: Int32
     /// Drops its sessions when it closes, which ends the cycle.
     private let fetcher: ShareFetcher
-    private var assigned: [SharedPartition: TopicPartition] = [:]
+    var assigned: [SharedPartition: TopicPartition] = [:]
     /// The partitions that the broker has in the session.
     private var registered: [SharedPartition: TopicPartition] = [:]
     private var leases: [Lease] = []
@@ -36,6 +36,7 @@ final class ShareSession {
     private var flushes: (sent: [() -> Void], unsent: [() -> Void]) = ([], [])
     private var closed: (() -> Void)?
     private var backoff: Backoff
+    private(set) var lastFetch: UInt64 = 0
     private var nextFetch: UInt64 = 0
     private var timer: TimerID?
 
@@ -60,10 +61,8 @@ final class ShareSession {
         return sentAt.map { $0.adding(milliseconds: limit) < core.lane.now } ?? false
     }
 
-    func assign(_ partitions: [SharedPartition: TopicPartition]) {
-        assigned = partitions
-        advance()
-    }
+    var isBusy: Bool { sentAt != nil }
+    var canFetch: Bool { !assigned.isEmpty && nextFetch <= core.lane.now }
 
     /// Calls `done` when all acknowledgements so far have a result.
     func flush(_ done: @escaping () -> Void) {
@@ -101,8 +100,8 @@ final class ShareSession {
         // A fetch would hold a commit back, and would add the partitions that it names to the session.
         let needsOwnRequest =
             !flushes.unsent.isEmpty || leases.contains { $0.held.hasUnsent && assigned[$0.held.id] == nil }
-        if let count = fetcher.demand, !assigned.isEmpty, nextFetch <= now, !needsOwnRequest {
-            return sendFetch(recordCount: count)
+        if !needsOwnRequest, let demand = fetcher.demand(from: self) {
+            return sendFetch(recordCount: demand.recordCount, waitMilliseconds: demand.waitMilliseconds)
         }
         if hasUnsent { return send(acknowledgeRequest(takeVerdicts()), handle: noteResults) }
         setTimer()
@@ -136,6 +135,8 @@ final class ShareSession {
             (sentAt, acknowledged) = (nil, [:])
             for done in exchange(&flushes.sent, with: []) { done() }
             advance()
+            // It may be the turn of another now.
+            fetcher.advanceSessions()
         }
         guard let link = fetcher.links.link(to: node) else {
             return finish(.failure(.unreachable(attempts: ["broker \(node) is not part of the cluster"])))
@@ -162,13 +163,14 @@ final class ShareSession {
 
     // MARK: Fetching
 
-    private func sendFetch(recordCount: Int) {
+    private func sendFetch(recordCount: Int, waitMilliseconds: Int64) {
+        lastFetch = core.lane.now
         var verdicts = takeVerdicts()
         for id in assigned.keys where registered[id] == nil && verdicts[id] == nil { verdicts[id] = [] }
         let forgotten = Dictionary(grouping: registered.keys.filter { assigned[$0] == nil }, by: \.topicID)
         registered = assigned
         let isHolding = leases.contains { !$0.held.isSettled }
-        let wait = min(configuration.waitMilliseconds, isHolding ? Self.shortWaitMilliseconds : .max)
+        let wait = min(waitMilliseconds, isHolding ? Self.shortWaitMilliseconds : .max)
         var request = ShareFetchRequest(
             groupID: configuration.groupID, memberID: fetcher.membership.memberID, shareSessionEpoch: epoch,
             maxWaitMilliseconds: Int32(wait), minBytes: 1, maxBytes: Int32(configuration.maximumByteCount),

@@ -21,8 +21,9 @@ struct ShareConsumeRun {
         let printer = RecordPrinter(options)
         try await client.withShareConsumer(configuration) { consumer in
             while !stop.isRequested && !printer.isDone {
+                let wanted = options.count == .max ? nil : printer.left
                 if let batch = try await consumer.fetch(
-                    milliseconds: Self.waitMilliseconds, recordCount: printer.left)
+                    milliseconds: Self.waitMilliseconds, recordCount: wanted)
                 {
                     consumer.accept(batch, before: try printer.print(batch))
                     do { try await consumer.commit() } catch {
