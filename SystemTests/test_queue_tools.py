@@ -241,7 +241,8 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
     admin.rest.allow("bob", "Read", "Group", "workers")
     eventually(lambda: all(refuses(bob, "topic_authorization_failed") for bob in bobs))
     admin.rest.allow("bob", "Read", "Topic", "jobs")
-    eventually(lambda: all(b.rest.send("GET", "storage/topics/jobs/partitions/0").status == 200 for b in bobs))
+    path = "storage/topics/jobs/partitions/0"
+    eventually(lambda: all(bob.rest.send("GET", path).status == 200 for bob in bobs))
     for number, bob in enumerate(bobs):
         assert bobs[number - 1].acknowledge(accept=bob.receive()) == {}
         assert bob.rest.get("queues/workers")["settings"] is None

@@ -11,7 +11,7 @@ final class QueueReceiver {
     private let call: Call
     private let group: String
     private let topic: String
-    private let topicID: TopicID
+    private let subscription: QueueSubscription
     /// The partitions of each leader.
     private let shares: [[Int32]]
     private let member: UniqueID
@@ -31,7 +31,9 @@ final class QueueReceiver {
         group = call.text("group")
         topic = call.text("topic")
         let described = try TopicEndpoints.describe(topic, call)
-        topicID = described.topicID
+        subscription = QueueSubscription(
+            group: ExactName(group), topic: topic, topicID: described.topicID,
+            partitionCount: described.partitions.count)
         let (high, low) = SystemRandom.identifier()
         member = UniqueID(high: high, low: low)
         // In random order, so that a busy leader does not starve the others.
@@ -45,8 +47,7 @@ final class QueueReceiver {
     func run() throws(RequestRefusal) -> CallStep<HTTPAnswer> {
         if shares.isEmpty { throw RequestRefusal(.leaderNotAvailable, nil, subject: "topic \(topic)") }
         let limit = now.adding(milliseconds: Int64(call.timeoutMilliseconds))
-        return try QueueSubscription(group: ExactName(group), topic: topic, topicID: topicID)
-            .register(as: member, until: limit, call)
+        return try subscription.register(as: member, until: limit, call)
             .then { (_: Void) throws(RequestRefusal) -> CallStep<HTTPAnswer> in try self.askNextLeader() }
     }
 
@@ -89,7 +90,9 @@ final class QueueReceiver {
             maxWaitMilliseconds: Int32(waitMilliseconds), minBytes: 1,
             maxBytes: Int32(call.integer("maxBytes")),
             maxRecords: limit, batchSize: limit, shareAcquireMode: 1,
-            topics: [.init(topicID: topicID, partitions: partitions.map { .init(partitionIndex: $0) })])
+            topics: [
+                .init(topicID: subscription.topicID, partitions: partitions.map { .init(partitionIndex: $0) })
+            ])
     }
 
     /// - Returns: acknowledgements for the acquired offsets that have no record.

@@ -10,6 +10,7 @@ struct QueueSubscription: Hashable, Sendable {
     let group: ExactName
     let topic: String
     let topicID: TopicID
+    let partitionCount: Int
 
     /// The coordinator is asked again after this time, because the group may have been deleted.
     private static let recheckMilliseconds: Int64 = 2000
@@ -45,7 +46,9 @@ struct QueueSubscription: Hashable, Sendable {
         // The first look-up in a cluster creates the topic of the coordinators.
         let found = try call.ask(FindCoordinatorRequest(key: id), version: 3)
         try RequestRefusal.check(found.errorCode, subject: "group \(id)")
-        guard try QueueProgress(of: id, call).limited(to: topic).entries.isEmpty else { return }
+        // A heartbeat also makes added partitions begin at their first record.
+        let entries = try QueueProgress(of: id, call).limited(to: topic).entries
+        if entries.count(where: { $0.startOffset != nil || $0.isMissing }) >= partitionCount { return }
         let join = ShareGroupHeartbeatRequest(
             groupID: id, memberID: "\(member)", memberEpoch: 0, subscribedTopicNames: [topic])
         let leave = ShareGroupHeartbeatRequest(groupID: id, memberID: "\(member)", memberEpoch: -1)
