@@ -76,6 +76,7 @@ public final class RestoreRun {
         for topic in restored { try await topic.finish() }
         try await restoreCommits()
         if isWhole { try await restoreClusterSettings(target) }
+        await restoreGroupSettings()
         return CopySummary(
             byteCount: progress.byteCount, topicCount: restored.count + complete.count,
             recordCount: complete.flatMap(\.partitions).reduce(total) { $0 + $1.recordCount },
@@ -256,9 +257,18 @@ public final class RestoreRun {
         let commits = content.commits.compactMap { commit -> BackupContent.Commit? in
             guard let offset = translated[commit.partition]?[commit.offset] else { return nil }
             return .init(
-                group: commit.group, partition: commit.partition, offset: offset, metadata: commit.metadata)
+                group: commit.group, partition: commit.partition, offset: offset, metadata: commit.metadata,
+                isShared: commit.isShared)
         }
         try await RestoreTarget.addCommits(commits, client, complain: complain)
+    }
+
+    /// After the settings of the cluster, which may allow the name of a dead-letter topic.
+    private func restoreGroupSettings() async {
+        let readers = NameSet(content.commits.filter { translated[$0.partition] != nil }.map(\.group))
+        for entry in content.groupSettings where isWhole || readers.contains(entry.group) {
+            do { try await entry.restore(client) } catch { complain("group \(entry.group): \(error)") }
+        }
     }
 
     /// Adds quotas, permissions and settings for all brokers that the cluster does not have.

@@ -60,14 +60,16 @@ struct RestoreTarget {
             $0.key < $1.key
         }) {
             let admin = Admin(sharingTimeoutOf: client)
-            let present = try await admin.groupOffsets(of: group)
-            var offsets: [TopicPartition: GroupOffset] = [:]
-            for commit in commits where present[commit.partition] == nil {
-                offsets[commit.partition] = GroupOffset(offset: commit.offset, metadata: commit.metadata)
-            }
-            if offsets.isEmpty { continue }
+            let isShared = commits.contains(where: \.isShared)
             do {
-                for (partition, result) in try await admin.setGroupOffsets(of: group, offsets) {
+                let present = try await admin.offsets(of: group, isShareGroup: isShared)
+                var offsets: [TopicPartition: GroupOffset] = [:]
+                for commit in commits where present[commit.partition] == nil {
+                    offsets[commit.partition] = GroupOffset(offset: commit.offset, metadata: commit.metadata)
+                }
+                if offsets.isEmpty { continue }
+                let results = try await admin.setOffsets(of: group, isShareGroup: isShared, offsets)
+                for (partition, result) in results {
                     if case .failure(let error) = result {
                         complain("group \(group), \(partition): \(error)")
                     }
