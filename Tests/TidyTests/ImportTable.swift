@@ -57,6 +57,12 @@ let moduleRules: [ModuleRule] = [
         "ClusterMetadata", level: 3,
         ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
     ModuleRule("ClusterRules", level: 2, ["Base", "Names", "RecordFormat"]),
+    ModuleRule(
+        "ObjectStore", level: 3,
+        [
+            "Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "Settings", "Security",
+            "WebClient", "COpenSSL",
+        ]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
         "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
@@ -73,6 +79,10 @@ let moduleRules: [ModuleRule] = [
             "DMQClient", "ClusterTools", "CSQLite",
         ]),
     ModuleRule("Replication", level: 3, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+    ModuleRule(
+        "RemoteLog", level: 4, ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+    ModuleRule(
+        "Mirror", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -83,15 +93,17 @@ let moduleRules: [ModuleRule] = [
             "ClusterMetadata", "ClusterRules",
             "RaftConsensus",
         ]),
-    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Queues", level: 3, ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
+    ModuleRule("Coordinators", level: 4, ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
     ModuleRule(
         "Broker", level: 5,
         [
             "Base", "OpenTelemetry", "TextFormats", "WebClient", "Names", "SystemIO", "RecordFormat",
+            "ObjectStore", "RemoteLog",
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing",
+            "ClusterRules", "Balancing", "Mirror", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,
@@ -169,6 +181,9 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Security", "KafkaProtocol", "ClusterMetadata",
             "RaftController", "RaftConsensus", "SimulationKit", "SimulationSeeds", "ClusterRules",
         ], system: testing),
+    ModuleRule(
+        "RemoteLogTests", level: testLevel,
+        ["Base", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore", "RemoteLog"], system: testing),
     ModuleRule("ClusterRulesTests", level: testLevel, ["RecordFormat", "ClusterRules"], system: testing),
     ModuleRule(
         "BalancingTests", level: testLevel, ["Base", "RecordFormat", "Balancing", "SimulationSeeds"],
@@ -193,7 +208,7 @@ let moduleRules: [ModuleRule] = [
         system: testing + ["Synchronization"]),
     ModuleRule(
         "CoordinatorsTests", level: testLevel,
-        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "SimulationSeeds"],
+        ["Base", "RecordFormat", "LogStorage", "KafkaProtocol", "Coordinators", "Queues", "SimulationSeeds"],
         system: testing),
     ModuleRule(
         "BrokerTests", level: testLevel,
@@ -208,6 +223,7 @@ let moduleRules: [ModuleRule] = [
         "ClusterTests", level: testLevel,
         [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
+            "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
             "SimulationKit", "CStableHashing", "SimulationSeeds",
         ], system: testing),
@@ -221,6 +237,7 @@ let moduleRules: [ModuleRule] = [
         "FuzzTests", level: testLevel,
         [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
+            "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
             "ClusterMetadata", "RaftController", "Security", "SimulationKit",
         ],
