@@ -66,6 +66,8 @@ struct GroupDescription {
             of: id, ConsumerGroupDescribeRequest(groupIDs: [id]), version: 0
         ) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
+        // From a coordinator of Kafka that has this protocol switched off.
+        if found.errorCode == .unsupportedVersion { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
         let topics = NameSet(found.members.flatMap(\.assignment.topicPartitions).map(\.topicName))
         if try call.describable(topics: topics) != topics {
@@ -87,7 +89,9 @@ struct GroupDescription {
         let response = try call.askCoordinator(
             of: id, DescribeGroupsRequest(groups: [id]), version: 6
         ) { $0.groups.first?.errorCode }
-        guard let found = response.groups.first, !isAbsence(found.errorCode) else {
+        // Before version 6, which Kafka 3.9 lacks, an unknown group is described as dead.
+        guard let found = response.groups.first, !isAbsence(found.errorCode), found.groupState != "Dead"
+        else {
             throw RequestRefusal(.groupIDNotFound, "no broker keeps such a group", subject: "group \(id)")
         }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")

@@ -50,6 +50,12 @@ open class Exchange: TimerHandler {
     /// Called instead of `fail` when no connection could be opened.
     open func fail(_ error: LinkError, connecting failure: ConnectFailure) { fail(error) }
 
+    /// Fails the exchange because its response cannot be read.
+    public final func failToDecode(_ reason: any Error, from node: String) {
+        let error = LinkError.malformed(node: node, api: api, reason: "\(reason)")
+        fail(connection?.noting(error, of: api) ?? error)
+    }
+
     /// Fires when the request times out.
     public func timerFired(_ tag: UInt64) {
         timer = nil
@@ -108,7 +114,7 @@ public final class TypedExchange<Request: RequestMessage>: Exchange {
             connection?.hold(milliseconds: ThrottleTime.milliseconds(of: body, version: version))
             finish(.success(Answer(body: body, frame: frame, version: version, node: node)))
         } catch {
-            finish(.failure(.malformed(node: node, api: api, reason: "\(error)")))
+            failToDecode(error, from: node)
         }
     }
 

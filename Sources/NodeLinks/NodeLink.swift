@@ -34,7 +34,9 @@ public final class NodeLink: RPCChannelDelegate {
     private var waiting = Backlog<Exchange>()
     private(set) var inFlight: [Exchange] = []
     private var nextCorrelationID: Int32 = 0
-    private var versions: [Int16: ClosedRange<Int16>] = [:]
+    /// As the last connection has found them.
+    public private(set) var versions = PeerVersions()
+    var misunderstoodAPIs: Set<Int16> = []
     private var writer = MessageWriter(capacity: 4096)
     private var backoff: Backoff
     private var random: SeededGenerator
@@ -92,7 +94,7 @@ public final class NodeLink: RPCChannelDelegate {
 
     /// The newest version of an API that both sides support; nil if there is none, or before ApiVersions.
     public func version(_ api: APIKey, _ ours: ClosedRange<Int16>) -> Int16? {
-        guard let theirs = versions[api.rawValue], theirs.overlaps(ours) else { return nil }
+        guard let theirs = versions[api], theirs.overlaps(ours) else { return nil }
         return min(ours.upperBound, theirs.upperBound)
     }
 
@@ -144,11 +146,10 @@ public final class NodeLink: RPCChannelDelegate {
 
     private func transmit(_ exchange: Exchange) {
         guard let version = version(exchange.api, exchange.ours) else {
-            let theirs = versions[exchange.api.rawValue]
-            return finish(exchange) {
-                $0.fail(
-                    .unsupportedAPI(node: self.name, api: $0.api, ours: $0.ours, theirs: theirs))
-            }
+            let api = exchange.api
+            let error = LinkError.unsupportedAPI(
+                node: name, api: api, ours: exchange.ours, theirs: versions[api])
+            return finish(exchange) { $0.fail(self.noting(error, of: api)) }
         }
         put(exchange, version: version)
     }
@@ -170,7 +171,7 @@ public final class NodeLink: RPCChannelDelegate {
             try exchange.encode(into: &writer, clientID: configuration.clientID)
         } catch {
             return finish(exchange) {
-                $0.fail(.malformed(node: self.name, api: $0.api, reason: "\(error)"))
+                $0.fail(self.noting(.malformed(node: self.name, api: $0.api, reason: "\(error)"), of: $0.api))
             }
         }
         let payload = Self.payload(of: writer, exchange, lane)
@@ -288,11 +289,7 @@ public final class NodeLink: RPCChannelDelegate {
         }
         if response.errorCode != .none { return drop("ApiVersions failed with \(response.errorCode.name)") }
         if let reason = NodeIdentity.mismatch(response, expecting: nodeID) { return leaveWrongNode(reason) }
-        // ApiVersions does not list dmq's own API. Other brokers close the connection when it is used.
-        versions = [APIKey.coordinate.rawValue: 0...0]
-        for entry in response.apiKeys where entry.minVersion <= entry.maxVersion {
-            versions[entry.apiKey] = entry.minVersion...entry.maxVersion
-        }
+        versions = PeerVersions(response)
         if let login = configuration.login { return authenticate(login) }
         becomeReady()
     }

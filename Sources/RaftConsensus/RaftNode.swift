@@ -23,6 +23,8 @@ public struct RaftNode: Sendable {
     public internal(set) var fault: RaftFault?
     /// Whether a leader raises kraft.version to 1 as soon as it knows the directory IDs of all voters.
     public var namesDisksByItself = true
+    /// The least factor by which time-outs are lengthened, for a quorum with slower members.
+    public var minimumBackoffFactor = 1
 
     /// The votes received so far; nil unless the node is prospective or a candidate.
     var ballot: Ballot?
@@ -250,7 +252,8 @@ public struct RaftNode: Sendable {
 
     /// Returns the time-out `time`, lengthened if elections have been repeating (see `ElectionBackoff`).
     func withBackoff(_ time: Duration) -> Duration {
-        time * electionBackoff.factor(now: now, fetchTimeout: configuration.fetchTimeout)
+        let factor = electionBackoff.factor(now: now, fetchTimeout: configuration.fetchTimeout)
+        return time * max(factor, minimumBackoffFactor)
     }
 
     // MARK: Outputs

@@ -224,6 +224,7 @@ public final class Controller {
         let decision: Decision<Command.Outcome>
         do {
             decision = try command.decide(pendingImage, &context)
+            try checkFitsKafka(decision.records)
             if decision.raisesKRaftVersion { try raiseKRaftVersion() }
         } catch {
             generator = context.generator

@@ -43,7 +43,7 @@ enum ClusterIdentity {
         let milliseconds = Int64(configuration.settings[BrokerSettings.registrationMilliseconds])
         let client = try Self.client(servers.map { "\($0)" }, configuration, milliseconds: milliseconds)
         do {
-            let clusterID = try await Admin(client).describeCluster().clusterID
+            let clusterID = try await Admin(client).clusterID()
             await client.close()
             return clusterID
         } catch {

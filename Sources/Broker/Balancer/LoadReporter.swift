@@ -125,6 +125,7 @@ final class LoadReporter {
 
     private func send() {
         lastReport = core.lane.now
+        if core.quorum.kafkaVersions != nil { return waitForBalancer() }
         switch host.route {
         case .unknown: retry()
         case .here: handleResponse(host.answer(takeReport()))
@@ -137,15 +138,18 @@ final class LoadReporter {
                 isAsking = false
                 switch result {
                 case .success(let answer): handleResponse(answer.body)
-                case .failure(.unsupportedAPI):
-                    // A controller without a balancer: copies that its predecessor began run freely.
-                    throttleCopies(to: nil)
-                    mustResend = true
-                    send(afterMilliseconds: Self.idleMilliseconds)
+                case .failure(.unsupportedAPI): waitForBalancer()
                 case .failure: retry()
                 }
             }
         }
+    }
+
+    /// A controller without a balancer: copies that its predecessor began run freely.
+    private func waitForBalancer() {
+        throttleCopies(to: nil)
+        mustResend = true
+        send(afterMilliseconds: Self.idleMilliseconds)
     }
 
     private func retry() {

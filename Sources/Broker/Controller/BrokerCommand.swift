@@ -11,6 +11,8 @@ protocol BrokerCommand: ControllerCommand {
     associatedtype Request: RequestMessage
 
     func request(clusterID: String) -> Request
+    /// Changes the request for the controller that a connection has reached.
+    static func adapt(_ request: inout Request, to version: Int16, forKafka: Bool)
     /// - Throws: the controller's refusal.
     func outcome(_ response: Request.Response) throws(CommandRefusal) -> Outcome
     /// Has this node's controller decide it. On the first lane.
@@ -18,6 +20,8 @@ protocol BrokerCommand: ControllerCommand {
 }
 
 extension BrokerCommand {
+    static func adapt(_ request: inout Request, to version: Int16, forKafka: Bool) {}
+
     func submit(to host: ControllerHost, completion: @escaping (Result<Outcome, CommandRefusal>) -> Void) {
         host.controller.submit(self, completion: completion)
     }
@@ -52,6 +56,16 @@ extension RegisterBroker: BrokerCommand {
         return request
     }
 
+    static func adapt(_ request: inout BrokerRegistrationRequest, to version: Int16, forKafka: Bool) {
+        guard forKafka else { return }
+        for (name, levels) in ClusterFeature.tolerated.sorted(by: { $0.key < $1.key }) {
+            request.features.append(
+                .init(
+                    name: name, minSupportedVersion: levels.lowerBound, maxSupportedVersion: levels.upperBound
+                ))
+        }
+    }
+
     func outcome(_ response: BrokerRegistrationResponse) throws(CommandRefusal) -> Registration {
         try CommandRefusal.check(response.errorCode)
         return Registration(epoch: response.brokerEpoch)
@@ -66,6 +80,12 @@ extension BrokerHeartbeat: BrokerCommand {
             cordonedLogDirs: cordonedDirectories)
         if !faults.isEmpty { request.unknownTaggedFields.append(FaultReportField.make(faults)) }
         return request
+    }
+
+    static func adapt(_ request: inout BrokerHeartbeatRequest, to version: Int16, forKafka: Bool) {
+        if version < 2 { request.cordonedLogDirs = nil }
+        // Kafka expects the offset of the last applied record, and dmq the one after it.
+        if forKafka { request.currentMetadataOffset = request.currentMetadataOffset - 1 }
     }
 
     func outcome(_ response: BrokerHeartbeatResponse) throws(CommandRefusal) -> Outcome {

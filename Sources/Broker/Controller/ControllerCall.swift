@@ -38,28 +38,45 @@ final class ControllerCall<Command: BrokerCommand> {
         case .here: command.submit(to: host) { [self] in completeOrRetry($0) }
         case .unknown: completeOrRetry(.failure(CommandRefusal(.notController, "no controller is known")))
         case .node(let leader, let address):
+            guard Command.Request.apiKey == .createTopics else {
+                return ask(leader, at: address, .membership) { [self] in completeOrRetry($0) }
+            }
             // Created topics must be known to this node when the answer arrives, as for a client's request.
-            if Command.Request.apiKey == .createTopics {
-                forward(to: leader, at: address)
-            } else {
-                ask(leader, at: address)
+            guard host.kafka.contains(leader) else { return forward(to: leader, at: address) }
+            // Kafka accepts no Envelope without a client's principal.
+            ask(leader, at: address, .commands) { [self] result in
+                host.catchUp(withKafka: leader, at: address) { [self] in completeOrRetry(result) }
             }
         }
     }
 
-    private func ask(_ leader: Int32, at address: NodeAddress) {
-        host.core.peers.ask(
-            command.request(clusterID: host.core.clusterID), of: leader, at: address, .membership,
-            milliseconds: Self.answerMilliseconds
-        ) { [self] result in
-            switch result {
-            case .failure(let error): completeOrRetry(.failure(CommandRefusal(.notController, "\(error)")))
-            case .success(let answer):
-                do throws(CommandRefusal) {
-                    completeOrRetry(.success(try command.outcome(answer.body)))
-                } catch {
-                    completeOrRetry(.failure(error))
-                }
+    private func ask(
+        _ leader: Int32, at address: NodeAddress, _ use: PeerLinks.Use,
+        _ done: @escaping (Result<Command.Outcome, CommandRefusal>) -> Void
+    ) {
+        let adapt: (inout Command.Request, Int16) -> Void = { [host] request, version in
+            Command.adapt(&request, to: version, forKafka: host.kafka.contains(leader))
+        }
+        let exchange = TypedExchange(
+            command.request(clusterID: host.core.clusterID), versions: Command.Request.versions, adapt: adapt,
+            pieces: [], milliseconds: Self.answerMilliseconds, sent: nil
+        ) { [self] result in done(outcome(of: result)) }
+        host.core.peers.send(exchange, to: leader, at: address, use)
+    }
+
+    private func outcome(
+        of result: Result<Answer<Command.Request.Response>, LinkError>
+    ) -> Result<Command.Outcome, CommandRefusal> {
+        switch result {
+        case .failure(let error): return .failure(CommandRefusal(.notController, "\(error)"))
+        case .success(let answer):
+            do throws(CommandRefusal) {
+                return .success(try command.outcome(answer.body))
+            } catch {
+                // `BrokerMembership` knows which refusals of its requests are usual, and logs the others.
+                let api = Command.Request.apiKey
+                if api != .brokerRegistration, api != .brokerHeartbeat { host.note(error, of: api) }
+                return .failure(error)
             }
         }
     }
@@ -72,8 +89,8 @@ final class ControllerCall<Command: BrokerCommand> {
         } catch {
             return completion(.failure(CommandRefusal(.invalidRequest, "\(error)")))
         }
-        host.forward(EnvelopeRequest(requestData: frame), to: leader, at: address) { [self] response in
-            guard let response else {
+        host.forward(EnvelopeRequest(requestData: frame), to: leader, at: address) { [self] result in
+            guard case .success(let response) = result else {
                 return completeOrRetry(
                     .failure(CommandRefusal(.notController, "node \(leader) is not the active controller")))
             }

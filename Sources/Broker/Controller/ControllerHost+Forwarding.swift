@@ -1,5 +1,7 @@
+internal import Base
 internal import KafkaProtocol
 internal import NodeLinks
+internal import RaftController
 internal import RecordFormat
 
 /// Requests that this node forwards to the active controller on another one, each in an Envelope (KIP-590).
@@ -10,19 +12,55 @@ extension ControllerHost {
     private static let metadataMilliseconds: Int64 = 1_000
 
     /// - Parameter done: called once with the whole response, when this node has the metadata that it refers
-    ///   to; with nil if the other node is not the active controller or has not answered.
+    ///   to. The refusal is NOT_CONTROLLER also if the other node has not answered.
     func forward(
         _ envelope: EnvelopeRequest, to leader: Int32, at address: NodeAddress,
-        _ done: @escaping ([UInt8]?) -> Void
+        _ done: @escaping (Result<[UInt8], CommandRefusal>) -> Void
     ) {
         core.peers.ask(
             envelope, of: leader, at: address, .commands, milliseconds: Self.answerMilliseconds
         ) { [self] result in
-            guard case .success(let answer) = result, answer.body.errorCode == .none,
-                let response = answer.body.responseData
+            let body = (try? result.get())?.body ?? EnvelopeResponse(errorCode: .notController)
+            guard body.errorCode == .none, let response = body.responseData else {
+                let refusal = CommandRefusal(body.errorCode, "node \(leader): \(body.errorCode.message)")
+                note(refusal, of: .envelope)
+                return done(.failure(refusal))
+            }
+            if kafka.contains(leader) {
+                return catchUp(withKafka: leader, at: address) { done(.success(response)) }
+            }
+            let offset = MetadataOffsetField.read(body.unknownTaggedFields) ?? .zero
+            feed.wait(for: offset, atMost: Self.metadataMilliseconds, core.lane) { done(.success(response)) }
+        }
+    }
+
+    /// Logs a refusal of the active controller.
+    func note(_ refusal: CommandRefusal, of api: APIKey) {
+        if refusal.isAboutLeadership { return }
+        refusals.write(
+            .warn, "request refused by the controller", now: core.lane.now,
+            [LogField("request", api.name), LogField("error", refusal.code)])
+    }
+
+    /// Waits a moment for the metadata that Kafka's controller has committed by now.
+    func catchUp(withKafka leader: Int32, at address: NodeAddress, _ done: @escaping () -> Void) {
+        askCommittedOffset(ofKafka: leader, at: address) { [self] offset in
+            feed.wait(for: offset ?? .zero, atMost: Self.metadataMilliseconds, core.lane, done)
+        }
+    }
+
+    /// Asks for the high watermark of the metadata log, which dmq's controllers send with their responses.
+    func askCommittedOffset(
+        ofKafka leader: Int32, at address: NodeAddress, _ done: @escaping (Offset?) -> Void
+    ) {
+        let request = DescribeQuorumRequest(topics: [
+            .init(topicName: MetadataLog.topic, partitions: [.init(partitionIndex: 0)])
+        ])
+        core.peers.ask(request, of: leader, at: address, .voters, milliseconds: PeerLinks.answerMilliseconds)
+        {
+            guard let found = (try? $0.get())?.body.topics.first?.partitions.first, found.errorCode == .none
             else { return done(nil) }
-            let offset = MetadataOffsetField.read(answer.body.unknownTaggedFields) ?? .zero
-            feed.wait(for: offset, atMost: Self.metadataMilliseconds, core.lane) { done(response) }
+            done(found.highWatermark)
         }
     }
 }

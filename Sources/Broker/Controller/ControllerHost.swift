@@ -33,6 +33,7 @@ enum ControllerRoute {
 /// | `Balancer` | moves replicas and leaders to heal and balance, while this node is the active controller |
 /// | `LoadReporter` | reports the load of this broker's replicas to the balancer |
 /// | `DirectoryReporter` | reports in which log directories this node's replicas lie |
+/// | `KafkaControllers` | knows which controllers Kafka runs |
 final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Sendable {
     // @unchecked: touched on the first lane only.
 
@@ -49,8 +50,10 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var membership = BrokerMembership(core, self)
     private(set) lazy var directories = DirectoryReporter(core, self)
     private(set) lazy var loads = LoadReporter(core, self)
-    /// Nil unless this node is the active controller.
+    private(set) lazy var kafka = KafkaControllers(quorumMember)
+    /// Nil unless this node is the active controller, and Kafka runs no voter.
     private(set) var balancer: Balancer?
+    private(set) lazy var refusals = BoundedLog(core.logger)
     var balancerCounts = BalancerCounts()
     /// Writes snapshots and makes plans, so that the lane waits for neither.
     private let workers: BlockingWork
@@ -77,6 +80,11 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
             windowCount: settings[BrokerSettings.controllerQuotaWindows],
             windowSeconds: settings[BrokerSettings.controllerQuotaWindowSeconds])
         quorumMember = try LocalQuorumMember(core, endpoints: endpoints, logger: logger)
+        core.peers.controllerConnected = { [weak self] node, versions in
+            guard let self, versions.isKafkaController || kafka.contains(node) else { return }
+            kafka.noteConnection(to: node, versions)
+            updateQuorumState()
+        }
     }
 
     // MARK: Start and stop
@@ -141,7 +149,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
 
     /// A single node balances too: its lanes and log directories.
     private func beginBalancing() {
-        if balancer == nil { balancer = Balancer(core, self, workers: workers) }
+        guard balancer == nil, feed.quorum.kafkaController == nil else { return }
+        balancer = Balancer(core, self, workers: workers)
     }
 
     private func endLeading() {
@@ -149,6 +158,10 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         demoter.end()
         upkeep.end()
         tokenUpkeep.end()
+        endBalancing()
+    }
+
+    private func endBalancing() {
         let ended = balancer
         balancer = nil
         ended?.end()
@@ -175,12 +188,27 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
 
     private var hasCaughtUp: Bool { feed.quorum.hasCaughtUp || controller.hasReachedEpoch }
 
+    private func quorumState() -> QuorumState {
+        var state = QuorumState(
+            isControllerElsewhere: !controller.isActive && !controller.isOnlyVoter,
+            leaderID: controller.leaderID, kraftVersion: controller.kraftVersion, hasCaughtUp: hasCaughtUp)
+        kafka.describe(in: &state)
+        return state
+    }
+
     private func updateQuorumState() {
-        feed.publish(
-            QuorumState(
-                isControllerElsewhere: !controller.isActive && !controller.isOnlyVoter,
-                leaderID: controller.leaderID, kraftVersion: controller.kraftVersion,
-                hasCaughtUp: hasCaughtUp))
+        let state = quorumState()
+        let (hadKafka, hasKafka) = (feed.quorum.kafkaController != nil, state.kafkaController != nil)
+        feed.publish(state)
+        kafka.watch()
+        if hasKafka == hadKafka { return }
+        core.logger.log(
+            .info,
+            hasKafka
+                ? "Kafka runs a controller: features that need dmq's are off" : "all controllers run dmq", [])
+        controller.allowForKafka(hasKafka)
+        updatePolicy()
+        if hasKafka { endBalancing() } else if controller.isActive { beginBalancing() }
     }
 
     func leadershipChanged(leaderID: Int32?, isActive: Bool) {
@@ -302,9 +330,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     }
 
     private func metadataMoved() {
-        if controller.kraftVersion != feed.quorum.kraftVersion || hasCaughtUp != feed.quorum.hasCaughtUp {
-            updateQuorumState()
-        }
+        if quorumState() != feed.quorum { updateQuorumState() }
         if !hasWarnedAboutDirectories { hasWarnedAboutDirectories = warnAboutMissingDirectories() }
         membership.metadataMoved()
     }
@@ -313,6 +339,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func updatePolicy() {
         let settings = core.configuration.settings.overridden(by: controller.image, nodeID: core.nodeID)
         controller.policy = BrokerConfiguration.policy(settings)
+        // Kafka's leaders count what a follower has fetched, whether or not it is synced.
+        if feed.quorum.kafkaController != nil { controller.policy.acknowledgesOnlySynced = false }
         mutations.update(controller.image.clientQuotas)
     }
 

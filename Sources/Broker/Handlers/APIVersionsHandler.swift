@@ -12,7 +12,10 @@ enum APIVersionsHandler {
     ]
 
     private static func handle(_ request: APIVersionsRequest, _ context: RequestContext) {
-        let versions = context.broker.siblings.apis.listedVersions
+        let apis = context.broker.siblings.apis
+        // Another node keeps its connection when this one becomes the active controller.
+        let kafka = context.caller.nodeID == nil ? context.core.quorum.kafkaVersions : nil
+        let versions = kafka.map { apis.listedVersions(forwardingTo: $0) } ?? apis.listedVersions
         if context.version >= 3
             && (!isName(request.clientSoftwareName) || !isName(request.clientSoftwareVersion))
         {

@@ -59,10 +59,18 @@ enum MembershipHandlers {
         }
     }
 
+    /// The offset after the last record that the broker has applied. Kafka's brokers, whose client ID is
+    /// their node ID, send the offset of that record itself.
+    private static func metadataOffset(_ request: BrokerHeartbeatRequest, _ context: RequestContext) -> Offset
+    {
+        let isKafka = Int32(context.caller.clientID) == request.brokerID
+        return Offset(request.currentMetadataOffset.rawValue.addingSaturated(isKafka ? 1 : 0))
+    }
+
     private static func heartbeat(_ request: BrokerHeartbeatRequest, _ context: RequestContext) {
         var command = BrokerHeartbeat(
             brokerID: request.brokerID, brokerEpoch: request.brokerEpoch,
-            metadataOffset: request.currentMetadataOffset, wantsFence: request.wantFence,
+            metadataOffset: metadataOffset(request, context), wantsFence: request.wantFence,
             wantsShutDown: request.wantShutDown)
         command.offlineDirectories = request.offlineLogDirs
         command.cordonedDirectories = request.cordonedLogDirs
@@ -85,7 +93,7 @@ enum MembershipHandlers {
         switch result {
         case .success(let outcome):
             var response = BrokerHeartbeatResponse(
-                isCaughtUp: request.currentMetadataOffset.rawValue > request.brokerEpoch,
+                isCaughtUp: metadataOffset(request, context).rawValue > request.brokerEpoch,
                 isFenced: outcome.isFenced, shouldShutDown: outcome.mayShutDown)
             response.unknownTaggedFields = [TracksDemotionsField.make()]
             context.respond(response)

@@ -1,5 +1,6 @@
 internal import KafkaProtocol
 internal import NodeLinks
+internal import RaftController
 internal import RecordFormat
 internal import SystemIO
 internal import Transport
@@ -59,7 +60,27 @@ struct CoordinationClient {
         switch host.route {
         case .here: LeaseRequestHandler(controller: host.controller, respond: done).decide(request)
         case .unknown: done(.refusal(.notController, "there is no active controller at the moment"))
+        case .node(let leader, let address) where host.kafka.contains(leader):
+            decide(request, host, underKafka: leader, at: address, done)
         case .node(let leader, let address): forward(request, host, to: leader, at: address, done)
+        }
+    }
+
+    /// Kafka's controller can only say how much of the metadata is committed.
+    private static func decide(
+        _ request: CoordinateRequest, _ host: ControllerHost, underKafka leader: Int32,
+        at address: NodeAddress,
+        _ done: @escaping (CoordinateResponse) -> Void
+    ) {
+        guard request.operation == CoordinateOperation.readMetadataOffset.rawValue else {
+            let refusal = CommandRefusal(feature: "sessions, leases and keys", kafkaController: leader)
+            return done(.refusal(refusal.code, refusal.message))
+        }
+        host.askCommittedOffset(ofKafka: leader, at: address) { offset in
+            guard let offset else { return done(.refusal(.notController, "the controller has not answered")) }
+            var response = CoordinateResponse()
+            response.lastVersion = offset.rawValue
+            done(response)
         }
     }
 

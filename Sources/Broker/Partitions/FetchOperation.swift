@@ -271,9 +271,10 @@ final class FetchOperation: TimerHandler, TicketHolder, @unchecked Sendable {
 
     // MARK: Idle followers
 
-    /// Only the fetch of a follower becomes idle, after it has waited, and once at most.
+    /// Only the fetch of a follower becomes idle, after it has waited, and once at most. Kafka's followers,
+    /// which do not number their requests, could not end it when they have more partitions to ask for.
     private var mayBecomeIdle: Bool {
-        fetch.waitStart != nil && !fetch.deadline.isFinal && fetch.options.replica != nil
+        fetch.waitStart != nil && !fetch.deadline.isFinal && fetch.options.replica?.requestNumber != nil
     }
 
     /// Whether the fetch may become idle, and the follower is in sync with all records and offsets.

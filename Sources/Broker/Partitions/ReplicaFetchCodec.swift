@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
+internal import RaftController
 internal import RecordFormat
 internal import Replication
 internal import Settings
@@ -18,6 +19,8 @@ final class ReplicaFetchCodec {
     private var pollMilliseconds: Int32 = 0
     private var socketMilliseconds: Int64 = 0
     private var partitionByteCount: Int32 = 0
+    /// Whether the last response needs `LeaderLogStarts`.
+    private(set) var lacksLogStart = false
 
     init(_ core: LaneCore) {
         self.core = core
@@ -70,6 +73,7 @@ final class ReplicaFetchCodec {
     func decode(_ frame: BufferSlice, version: Int16) throws(ProtocolError) -> ReplicaFetchResponse {
         let header = try ResponseHeader(parsing: frame.bytes, apiKey: .fetch, version: version)
         try response.decode(frame.bytes, version: version, from: header.bodyPosition)
+        lacksLogStart = false
         if response.errorCode != .none {
             return ReplicaFetchResponse(sessionID: 0, isSessionLost: true, partitions: [])
         }
@@ -79,6 +83,7 @@ final class ReplicaFetchCodec {
         for data in response.partitions {
             if data.topicID != topic.id { topic = (data.topicID, core.metadata.topics[data.topicID]?.name) }
             guard let name = topic.name else { continue }
+            if data.errorCode == .offsetOutOfRange, data.logStartOffset < .zero { lacksLogStart = true }
             byteCount += data.records?.count ?? 0
             partitions.append(
                 FetchedPartition(
@@ -117,7 +122,8 @@ extension FetchedPartition.Result {
             self = .diverging(
                 DivergingEpoch(epoch: LeaderEpoch(data.divergingEpoch), endOffset: data.divergingEndOffset))
         case .none:
-            guard let range = data.records, !range.isEmpty else {
+            let range = WholeBatches.range(data.records ?? 0..<0, in: frame.bytes)
+            if range.isEmpty {
                 self = .records(nil)
                 return
             }

@@ -133,8 +133,16 @@ final class ReplicaMessenger: TimerHandler, @unchecked Sendable {
             return core.replicas.fail(fetch, now: now)
         }
         if core.lostBrokers.remembers(fetch.leader) { leaderAnswered(fetch.leader) }
+        if codec.lacksLogStart { return handleWithLogStarts(response, to: fetch) }
         core.replicas.handleFetchResponse(response, to: fetch, now: now)
         codec.reuse(&response)
+    }
+
+    @inline(never)
+    private func handleWithLogStarts(_ response: ReplicaFetchResponse, to fetch: ReplicaFetchRequest) {
+        LeaderLogStarts.complete(response, from: fetch.leader, core) { [self] in
+            core.replicas.handleFetchResponse($0, to: fetch, now: now)
+        }
     }
 
     fileprivate func handleFailure(_ error: LinkError, of fetch: ReplicaFetchRequest) {

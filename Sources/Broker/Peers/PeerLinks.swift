@@ -76,6 +76,8 @@ final class PeerLinks {
     /// Nodes whose requests do not reach this one.
     private(set) var ignoredNodes: Set<Int32> = []
     private lazy var held = HeldRequests(lane)
+    /// Called with the node ID for each new connection to a controller, before its first request is sent.
+    var controllerConnected: (Int32, PeerVersions) -> Void = { _, _ in }
 
     /// - Parameters:
     ///   - configuration: of connections to brokers.
@@ -103,14 +105,20 @@ final class PeerLinks {
             return held.add(HeldRequests.Request(exchange: exchange, node: node, address: address, use: use))
         }
         let key = Key(node: node, use: use)
-        let link =
-            links[key]
-            ?? NodeLink(
-                address, nodeID: node, lane, use.isForController ? controllers : configuration, resolver,
-                seed: random.next())
-        links[key] = link
+        let link = links[key] ?? makeLink(key, address)
         link.move(to: address)
         link.send(exchange)
+    }
+
+    private func makeLink(_ key: Key, _ address: NodeAddress) -> NodeLink {
+        let link = NodeLink(
+            address, nodeID: key.node, lane, key.use.isForController ? controllers : configuration, resolver,
+            seed: random.next())
+        links[key] = link
+        if key.use.isForController {
+            link.opened = { [weak self, unowned link] in self?.controllerConnected(key.node, link.versions) }
+        }
+        return link
     }
 
     /// Sends a request to a node that currently listens at `address`.
@@ -134,14 +142,17 @@ final class PeerLinks {
         _ request: ProduceRequest, version: Int16, _ pieces: [BufferSlice], to peer: PeerBroker,
         milliseconds: Int64, _ completion: @escaping (Result<Answer<ProduceResponse>, LinkError>) -> Void
     ) {
+        // Version 12 differs only with transaction.version 2, which no cluster with Kafka 3.9 has.
+        let versions = min(version, 11)...version
         send(
             TypedExchange(
-                request, versions: version...version, pieces: pieces, milliseconds: milliseconds, sent: nil,
+                request, versions: versions, pieces: pieces, milliseconds: milliseconds, sent: nil,
                 completion), to: peer.id, at: peer.address, .forwardedRecords)
     }
 
     /// Sends a request that may wait at the other node. It has a connection to itself, which later ones use
     /// again.
+    /// - Parameter version: an older one is used if the node lacks it, and if that can carry the request.
     func askWaiting<Request: RequestMessage>(
         _ request: Request, version: Int16, of peer: PeerBroker, milliseconds: Int64,
         _ completion: @escaping (Result<Answer<Request.Response>, LinkError>) -> Void
@@ -149,7 +160,8 @@ final class PeerLinks {
         var number = 0
         while !waiting.insert(number).inserted { number += 1 }
         ask(
-            request, versions: version...version, of: peer.id, at: peer.address, .waiting(number),
+            request, versions: Request.versions.lowerBound...version, of: peer.id, at: peer.address,
+            .waiting(number),
             milliseconds: milliseconds
         ) { [weak self] answer in
             self?.waiting.remove(number)

@@ -75,25 +75,29 @@ private final class QuorumExchange: Exchange {
     ) {
         self.request = request
         self.completion = completion
-        super.init(request.apiKey, request.version...request.version, milliseconds: milliseconds)
+        super.init(request.apiKey, request.versions, milliseconds: milliseconds)
     }
 
     override func encode(into writer: inout MessageWriter, clientID: String) throws(ProtocolError) {
-        try request.write(to: &writer, correlationID: correlationID, clientID: clientID)
+        try request.write(to: &writer, version: version, correlationID: correlationID, clientID: clientID)
     }
 
     override func succeed(_ frame: BufferSlice, from node: String) {
-        guard
-            let header = try? ResponseHeader(parsing: frame.bytes, apiKey: api, version: version),
-            let response = try? QuorumResponse(
-                to: request, decoding: frame.bytes, from: header.bodyPosition)
-        else { return }
-        completion(.success(response))
+        do {
+            let header = try ResponseHeader(parsing: frame.bytes, apiKey: api, version: version)
+            let response = try QuorumResponse(
+                to: request, version: version, decoding: frame.bytes, from: header.bodyPosition)
+            completion(.success(response))
+        } catch {
+            failToDecode(error, from: node)
+        }
     }
 
     override func fail(_ error: LinkError) {
         switch error {
         case .disconnected, .unreachable: completion(.failure(.disconnected))
+        case .unsupportedAPI(_, _, _, .some):
+            if let response = request.assumedPreVote { completion(.success(response)) }
         // Raft has its own time-outs. Repeated at once, a request would meet the other errors again.
         case .timedOut, .unsupportedAPI, .malformed, .authenticationFailed, .insecure, .closed: break
         }

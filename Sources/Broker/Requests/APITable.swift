@@ -1,5 +1,6 @@
 internal import Base
 internal import KafkaProtocol
+internal import NodeLinks
 internal import SystemIO
 
 /// What the broker needs to know about an API beyond its versions and its handler.
@@ -52,12 +53,16 @@ final class ServedAPI: Sendable {
         _ handle: @escaping @Sendable (Request, RequestContext) -> Void
     ) {
         let isOfCluster = access.isOfCluster
+        let feature = OwnFeatures.name(of: Request.apiKey)
         self.init(Request.apiKey, versions, access, traits) {
             (context, frame, parsed) throws(ProtocolError) in
             let limit = context.core.configuration.requestElementCount
             let request = try parsed.decode(Request.self, from: frame.bytes, maximumElementCount: limit)
             if isOfCluster, !access.allowsOnCluster(context), let needed = access.alternatives.last {
                 return DeniedRequest.answer(request, needed.operation, context)
+            }
+            if let feature, let id = context.core.quorum.kafkaController {
+                return OwnFeatures.refuse(request, of: feature, kafkaController: id, context)
             }
             handle(request, context)
         }
@@ -100,6 +105,18 @@ final class APITable: Sendable {
                 maxVersion: $0.versions.upperBound)
         }
         .sorted { $0.apiKey < $1.apiKey }
+    }
+
+    /// What ApiVersions names under one of Kafka's controllers, which gets forwarded requests as they are.
+    func listedVersions(forwardingTo controller: PeerVersions) -> [APIVersionsResponse.APIVersion] {
+        listedVersions.compactMap { entry -> APIVersionsResponse.APIVersion? in
+            guard let api = self[entry.apiKey], api.traits.contains(.controller),
+                OwnFeatures.name(of: api.key) == nil
+            else { return entry }
+            guard let theirs = controller[api.key], theirs.overlaps(api.versions) else { return nil }
+            let common = api.versions.clamped(to: theirs)
+            return .init(apiKey: entry.apiKey, minVersion: common.lowerBound, maxVersion: common.upperBound)
+        }
     }
 
     subscript(key: Int16) -> ServedAPI? { key >= 0 && Int(key) < byKey.count ? byKey[Int(key)] : nil }

@@ -7,12 +7,20 @@ enum DeniedRequest {
     static func answer(
         _ request: some RequestMessage, _ operation: AccessOperation, _ context: RequestContext
     ) {
-        guard let response = request.errorResponse(.clusterAuthorizationFailed) else {
+        answer(
+            request, .clusterAuthorizationFailed, context.denial(of: operation, on: "the cluster"), context)
+    }
+
+    /// Refuses a whole request, with the message if its response has room for one.
+    static func answer(
+        _ request: some RequestMessage, _ code: ErrorCode, _ message: String, _ context: RequestContext
+    ) {
+        guard let response = request.errorResponse(code) else {
             // Clients could misread any other answer.
-            return context.connection.close(because: "\(context.caller.principal) is not authorized")
+            return context.connection.close(because: message)
         }
         guard var explained = response as? any ExplainedResponse else { return context.respond(response) }
-        explained.errorMessage = context.denial(of: operation, on: "the cluster")
+        explained.errorMessage = message
         context.respond(explained)
     }
 }
@@ -32,6 +40,8 @@ extension DescribeClusterResponse: ExplainedResponse {}
 extension DescribeQuorumResponse: ExplainedResponse {}
 extension DescribeUserScramCredentialsResponse: ExplainedResponse {}
 extension ListPartitionReassignmentsResponse: ExplainedResponse {}
+extension ManageMirrorResponse: ExplainedResponse {}
 extension RemoveRaftVoterResponse: ExplainedResponse {}
+extension ShareGroupHeartbeatResponse: ExplainedResponse {}
 extension UnregisterBrokerResponse: ExplainedResponse {}
 extension UpdateFeaturesResponse: ExplainedResponse {}

@@ -1,4 +1,5 @@
 internal import KafkaProtocol
+internal import RaftController
 internal import RecordFormat
 internal import SystemIO
 internal import Transport
@@ -43,8 +44,17 @@ final class ForwardedRequest: @unchecked Sendable {
         case .here: giveUp()
         case .unknown: retry(host)
         case .node(let leader, let address):
-            host.forward(envelope, to: leader, at: address) { [self] response in
-                guard let response else { return retry(host) }
+            // This node explains why the feature is off.
+            if host.kafka.contains(leader), context.header.apiKey.flatMap(OwnFeatures.name) != nil {
+                return giveUp()
+            }
+            host.forward(envelope, to: leader, at: address) { [self] result in
+                if case .failure(let refusal) = result, refusal.code == .unsupportedVersion,
+                    host.kafka.contains(leader)
+                {
+                    return disconnect()
+                }
+                guard case .success(let response) = result else { return retry(host) }
                 let lanes = context.broker.siblings.transportLanes
                 LaneBarrier.wait(for: lanes, then: context.core.lane) { [context] in
                     context.ticket.complete(copying: response.span.bytes)
@@ -59,6 +69,14 @@ final class ForwardedRequest: @unchecked Sendable {
         if lane.now >= deadline { return giveUp() }
         lane.schedule(afterMilliseconds: pause) { [self] in attempt(host) }
         pause = min(2 * pause, Self.longestPause)
+    }
+
+    /// The client has chosen its version under another controller. As with Kafka's brokers, it learns the
+    /// present versions when it connects again.
+    private func disconnect() {
+        context.core.lane.perform { [context] in
+            context.connection.close(because: "the controller does not serve this version of the request")
+        }
     }
 
     private func giveUp() { context.core.lane.perform(serveHere) }

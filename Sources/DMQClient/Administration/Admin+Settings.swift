@@ -149,6 +149,19 @@ extension Admin {
 
     // MARK: Brokers
 
+    /// The ID of the cluster. Unlike other calls, this one also works at the listener of a Kafka controller.
+    public func clusterID() async throws(ClientError) -> String {
+        do throws(ClientError) {
+            return try await describeCluster().clusterID
+        } catch {
+            guard error.code == .mismatchedEndpointType else { throw error }
+            return try await ask(
+                DescribeClusterRequest(endpointType: 2), to: .any,
+                refusal: { Self.failure(.describeCluster, $1, "the cluster", $0.errorCode, $0.errorMessage) },
+                { response, _ in response.clusterID })
+        }
+    }
+
     /// The cluster and its brokers.
     /// - Parameter includesFenced: includes offline brokers, which clusters before Kafka 4.0 do not list.
     public func describeCluster(

@@ -65,6 +65,7 @@ final class QuorumDriver: PartitionLogObserver {
     private static let resumeInterval: Duration = .seconds(1)
     /// Whether Raft raises kraft.version to 1 automatically. False if the cluster was taken over from Kafka.
     var namesDisksByItself = false { didSet { node?.namesDisksByItself = namesDisksByItself } }
+    var minimumBackoffFactor = 1 { didSet { node?.minimumBackoffFactor = minimumBackoffFactor } }
 
     init(
         log: MetadataLog, member: QuorumMember, timeSource: any TimeSource, generator: SeededGenerator,
@@ -142,6 +143,7 @@ final class QuorumDriver: PartitionLogObserver {
             logger.log(.warn, "unusable quorum epoch replaced", [LogField("old", old), LogField("new", new)])
         }
         node?.namesDisksByItself = namesDisksByItself
+        node?.minimumBackoffFactor = minimumBackoffFactor
         tick()
     }
 

@@ -41,6 +41,8 @@ public final class QuorumEndpoint: QuorumMessenger {
     /// The deadlines of the waiting requests, in order of arrival. `expire` removes those already answered.
     private var arrivals = Backlog<(number: RequestNumber, deadlineNanoseconds: UInt64)>()
     private var lastNumber: UInt64 = 0
+    /// By node ID, until the node responds well again. Raft repeats its requests many times a second.
+    private var loggedErrors: [Int32: QuorumWireError] = [:]
     private var knownLeader: LeaderAddress?
     /// The new addresses that voters have announced while there was no leader to write them to the log, by
     /// node ID. The new address `to` is used only while the log still lists the old addresses, `from`.
@@ -186,11 +188,15 @@ public final class QuorumEndpoint: QuorumMessenger {
         if let leader, leader.id == wire.nodeID { leaderHasOwnID(leader.endpoint) }
         do throws(QuorumWireError) {
             driver.receive(try wire.message(response, to: request))
+            loggedErrors[request.receiver] = nil
         } catch {
             // Of two processes with one node ID, the one without metadata has come second.
             if error == .answered(.duplicateVoter), driver.endOffset == .zero { driver.failAsDuplicate() }
+            let isNew = loggedErrors.updateValue(error, forKey: request.receiver) != error
+            // Usual while a node starts or stops.
+            let isPassing = error == .answered(.brokerNotAvailable) || error == .answered(.requestTimedOut)
             logger.log(
-                .debug, "invalid response from another node",
+                isNew && !isPassing ? .warn : .debug, "invalid response from another node",
                 [LogField("node", request.receiver), LogField("reason", error)])
         }
     }

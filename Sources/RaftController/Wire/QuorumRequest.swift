@@ -20,15 +20,25 @@ public enum QuorumRequest: Equatable, Sendable {
         }
     }
 
-    /// The API version in which the request is sent: always the newest.
-    public var version: Int16 {
-        switch self {
-        case .vote: KafkaProtocol.VoteRequest.versions.upperBound
-        case .beginQuorumEpoch: KafkaProtocol.BeginQuorumEpochRequest.versions.upperBound
-        case .endQuorumEpoch: KafkaProtocol.EndQuorumEpochRequest.versions.upperBound
-        case .fetch: KafkaProtocol.FetchRequest.versions.upperBound
-        case .fetchSnapshot: KafkaProtocol.FetchSnapshotRequest.versions.upperBound
-        }
+    /// The API versions that can carry the request. The oldest have directory IDs (Kafka 3.9, KIP-853).
+    public var versions: ClosedRange<Int16> {
+        let oldest: Int16 = apiKey == .fetch ? 17 : preVote == nil ? 1 : 2
+        return oldest...apiKey.versions.upperBound
+    }
+
+    private var preVote: KafkaProtocol.VoteRequest.PartitionData? {
+        guard case .vote(let body) = self else { return nil }
+        return body.topics.first?.partitions.first { $0.preVote }
+    }
+
+    /// Stands for the response of a voter that does not know pre-votes (Kafka 3.9); nil for other requests.
+    /// It grants the pre-vote, which binds nobody: the voter decides in the election that follows.
+    public var assumedPreVote: QuorumResponse? {
+        guard let asked = preVote else { return nil }
+        let partition = VoteResponse.PartitionData(
+            partitionIndex: asked.partitionIndex, leaderID: QuorumWire.nobody,
+            leaderEpoch: LeaderEpoch(asked.replicaEpoch), voteGranted: true)
+        return .vote(VoteResponse(topics: [.init(topicName: MetadataLog.topic, partitions: [partition])]))
     }
 
     /// Decodes a quorum request; nil if the frame belongs to another API.
@@ -50,7 +60,7 @@ public enum QuorumRequest: Equatable, Sendable {
 
     /// Writes the request as a complete frame.
     public func write(
-        to writer: inout MessageWriter, correlationID: Int32, clientID: String?
+        to writer: inout MessageWriter, version: Int16, correlationID: Int32, clientID: String?
     ) throws(ProtocolError) {
         func write(_ body: some RequestMessage) throws(ProtocolError) {
             try writer.writeRequest(
@@ -74,19 +84,23 @@ public enum QuorumResponse: Equatable, Sendable {
     case fetch(KafkaProtocol.FetchResponse)
     case fetchSnapshot(KafkaProtocol.FetchSnapshotResponse)
 
-    /// Decodes the response to `request`, in the request's version.
+    /// Decodes the response to `request`, which was sent in `version`.
     ///
     /// - Parameters:
     ///   - bytes: the frame, without its length prefix.
     ///   - position: where the response body begins in `bytes`.
     public init(
-        to request: QuorumRequest, decoding bytes: RawSpan, from position: Int
+        to request: QuorumRequest, version: Int16, decoding bytes: RawSpan, from position: Int
     ) throws(ProtocolError) {
         func body<Body: ResponseMessage>(_ type: Body.Type) throws(ProtocolError) -> Body {
-            try Body(decoding: bytes, version: request.version, from: position)
+            try Body(decoding: bytes, version: version, from: position)
         }
         func inline(_ records: RecordBytes) -> RecordBytes {
             records.range.map { .inline([UInt8](copying: bytes.extracting($0))) } ?? records
+        }
+        func wholeBatches(_ records: RecordBytes) -> RecordBytes {
+            guard let range = records.range else { return records }
+            return .inline([UInt8](copying: bytes.extracting(WholeBatches.range(range, in: bytes))))
         }
         switch request {
         case .vote: self = .vote(try body(VoteResponse.self))
@@ -97,7 +111,7 @@ public enum QuorumResponse: Equatable, Sendable {
             for topic in response.responses.indices {
                 for index in response.responses[topic].partitions.indices {
                     let records = response.responses[topic].partitions[index].records
-                    response.responses[topic].partitions[index].records = records.map(inline)
+                    response.responses[topic].partitions[index].records = records.map(wholeBatches)
                 }
             }
             self = .fetch(response)

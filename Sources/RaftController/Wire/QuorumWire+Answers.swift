@@ -144,8 +144,8 @@ extension QuorumWire {
                     partition.errorCode, epoch: partition.leaderEpoch.rawValue,
                     leaderID: partition.leaderID))
         case (.fetch(let response), .fetch): body = .fetchAnswer(try Self.fetch(response))
-        case (.fetchSnapshot(let response), .fetchSnapshot):
-            body = .fetchSnapshotAnswer(try Self.fetchSnapshot(response))
+        case (.fetchSnapshot(let response), .fetchSnapshot(let asked)):
+            body = .fetchSnapshotAnswer(try Self.fetchSnapshot(response, of: asked.snapshot))
         default: throw .malformed("the response belongs to another request")
         }
         return RaftMessage(
@@ -203,7 +203,7 @@ extension QuorumWire {
     }
 
     private static func fetchSnapshot(
-        _ response: FetchSnapshotResponse
+        _ response: FetchSnapshotResponse, of asked: OffsetAndEpoch
     ) throws(QuorumWireError) -> FetchSnapshotAnswer {
         try check(response.errorCode)
         let partition = try only(
@@ -211,7 +211,9 @@ extension QuorumWire {
         let header = try header(
             partition.errorCode, epoch: partition.currentLeader.leaderEpoch.rawValue,
             leaderID: partition.currentLeader.leaderID)
-        let id = try place(partition.snapshotID.endOffset.rawValue, partition.snapshotID.epoch)
+        // Kafka names no snapshot with an error, for example when it has deleted that one meanwhile.
+        let named = partition.snapshotID
+        let id = header.error == nil ? try place(named.endOffset.rawValue, named.epoch) : asked
         var answer = FetchSnapshotAnswer(header: header, snapshot: id)
         if case .inline(let bytes) = partition.unalignedRecords, !bytes.isEmpty {
             answer.chunk = .bytes(bytes, position: partition.position, size: partition.size)

@@ -75,14 +75,21 @@ final class QuorumNode: QuorumPeers {
         lastCorrelationID += 1
         var writer = MessageWriter()
         do {
-            try request.write(to: &writer, correlationID: lastCorrelationID, clientID: "node-\(id)")
+            try request.write(
+                to: &writer, version: request.versions.upperBound, correlationID: lastCorrelationID,
+                clientID: "node-\(id)")
         } catch {
             Issue.record("node \(id) cannot ask \(request): \(error)")
             return
         }
         asked[lastCorrelationID] = Asked(receiver: node < -1 ? Self.settingsID(node) : node) { bytes in
-            let header = try ResponseHeader(parsing: bytes, apiKey: request.apiKey, version: request.version)
-            completion(.success(try QuorumResponse(to: request, decoding: bytes, from: header.bodyPosition)))
+            let header = try ResponseHeader(
+                parsing: bytes, apiKey: request.apiKey, version: request.versions.upperBound)
+            completion(
+                .success(
+                    try QuorumResponse(
+                        to: request, version: request.versions.upperBound, decoding: bytes,
+                        from: header.bodyPosition)))
         } fail: {
             completion(.failure($0))
         }

@@ -122,7 +122,8 @@ struct QuorumWireTests {
     /// A request as its bytes are read.
     private func carried(_ request: QuorumRequest) throws -> QuorumRequest {
         var writer = MessageWriter()
-        try request.write(to: &writer, correlationID: 17, clientID: "node-2")
+        try request.write(
+            to: &writer, version: request.versions.upperBound, correlationID: 17, clientID: "node-2")
         let bytes = writer.frame
         let frame = try RequestFrame(parsing: bytes.span.bytes)
         #expect(frame.apiKey == request.apiKey && frame.header.correlationID == 17)
@@ -131,11 +132,13 @@ struct QuorumWireTests {
 
     private func carried(_ response: QuorumResponse, to request: QuorumRequest) throws -> QuorumResponse {
         var writer = MessageWriter()
-        try response.write(to: &writer, version: request.version, correlationID: 17)
+        try response.write(to: &writer, version: request.versions.upperBound, correlationID: 17)
         let bytes = writer.frame
         let header = try ResponseHeader(
-            parsing: bytes.span.bytes, apiKey: request.apiKey, version: request.version)
-        return try QuorumResponse(to: request, decoding: bytes.span.bytes, from: header.bodyPosition)
+            parsing: bytes.span.bytes, apiKey: request.apiKey, version: request.versions.upperBound)
+        return try QuorumResponse(
+            to: request, version: request.versions.upperBound, decoding: bytes.span.bytes,
+            from: header.bodyPosition)
     }
 
     @Test("every message comes out as it went in")
@@ -235,6 +238,33 @@ struct QuorumWireTests {
         request = good
         request.topics[0].partitions[0].replicaID = -1
         refused(request, .invalidRequest)
+    }
+
+    @Test("an error of Kafka's, which names no snapshot, is about the one that was asked for")
+    func missingSnapshot() throws {
+        let message = messages()[4]
+        var partition = FetchSnapshotResponse.PartitionSnapshot(index: 0)
+        partition.errorCode = .snapshotNotFound
+        let response = FetchSnapshotResponse(topics: [.init(name: MetadataLog.topic, partitions: [partition])]
+        )
+        guard case .fetchSnapshot(let asked) = message.body,
+            case .fetchSnapshotAnswer(let answer) = try sender.message(.fetchSnapshot(response), to: message)
+                .body
+        else { throw FixtureError.noAnswer }
+        #expect(answer.snapshot == asked.snapshot)
+    }
+
+    @Test("a last batch that Kafka has cut off is left out, wherever the cut is")
+    func cutBatch() throws {
+        let batch = try MetadataBatch.encode(
+            [.featureLevel(FeatureLevelRecord(name: "f", featureLevel: 1))], version: .standard,
+            timestamp: Timestamp(5))
+        let bytes: [UInt8] = [7] + batch + batch
+        for count in 0..<bytes.count {
+            let found = WholeBatches.range(1..<(1 + count), in: bytes.span.bytes)
+            let whole: Int = count - count % batch.count
+            #expect(found.lowerBound == 1 && found.count == whole)
+        }
     }
 
     @Test("records that were changed on the way are not taken")

@@ -1,0 +1,101 @@
+import Settings
+
+/// The settings and plug-ins of Kafka's brokers.
+extension MigrationReview {
+    /// Settings whose defaults may differ in a way that users notice, each with the keys that override it.
+    private static let noticeableDefaults: [(name: String, overrides: [String])] = [
+        ("default.replication.factor", []), ("log.dir", ["log.dirs"]),
+        ("log.retention.hours", ["log.retention.minutes", "log.retention.ms"]),
+        ("log.message.timestamp.after.max.ms", []), ("min.insync.replicas", []),
+        ("replica.lag.time.max.ms", []),
+    ]
+
+    /// Settings with Java classes that a broker starts without.
+    private static let optionalPlugins = [
+        "client.quota.callback.class", "group.consumer.assignors", "kafka.metrics.reporters",
+        "metric.reporters",
+        "remote.log.storage.manager.class.name", "replica.selector.class", "security.providers",
+    ]
+
+    /// Kafka's defaults that a broker relies on, and that dmq must be given to behave alike.
+    static func keptDefaults(of broker: KafkaSurvey.Broker) -> [(name: String, kafka: String, own: String)] {
+        let values = SettingValues()
+        var kept: [(name: String, kafka: String, own: String)] = []
+        for (name, overrides) in noticeableDefaults where overrides.allSatisfy({ broker.value($0) == nil }) {
+            if let kafka = broker.defaults[name], let own = values.text(name), kafka != own {
+                kept.append((name, kafka, own))
+            }
+        }
+        return kept
+    }
+
+    mutating func check(_ broker: KafkaSurvey.Broker) {
+        let subject = (kind: "broker", name: "\(broker.id)")
+        var ignored: [String] = []
+        for (name, value) in broker.settings.sorted(by: { $0.key < $1.key }) {
+            if let (severity, text) = Self.pluginProblem(name, value) {
+                add(severity, text, subject)
+            } else if let value, let error = Self.startError(name, value) {
+                add(.blocker, "dmq would not start: \(error)", subject)
+            } else if let value {
+                let review = SettingsReview(file: nil, commandLine: [(key: name, value: value)])
+                switch review.errors.first {
+                case .unserved(_, let reason)?: add(.difference, "\(name) has no effect: \(reason)", subject)
+                case .unknown?, .misplaced?: ignored.append(name)
+                default: if !review.warnings.isEmpty { ignored.append(name) }
+                }
+            }
+        }
+        if !ignored.isEmpty { add(.note, "dmq ignores \(ignored.joined(separator: ", "))", subject) }
+        if Self.usesKerberos(broker) {
+            add(.blocker, "dmq has no Kerberos; move to SCRAM or OAUTHBEARER", subject)
+        }
+        for (name, kafka, own) in Self.keptDefaults(of: broker) {
+            add(
+                .difference, "the default of \(name) is \(own), not \(kafka); the steps keep Kafka's", subject
+            )
+        }
+    }
+
+    private static func pluginProblem(_ name: String, _ value: String?) -> (
+        MigrationFinding.Severity, String
+    )? {
+        if name == "config.providers", value != "" {
+            return (.blocker, "dmq does not expand the variables of config.providers; write the values out")
+        }
+        guard optionalPlugins.contains(name), let value else { return nil }
+        let foreign = value.split { $0 == "," || $0 == " " }
+            .filter { $0.contains(".") && !$0.hasPrefix("org.apache.kafka.") }
+        if foreign.isEmpty { return nil }
+        return (.difference, "dmq does not run the plug-in \(foreign.joined(separator: ", ")) of \(name)")
+    }
+
+    /// The error of a broker whose file has this line. Conflicts need other lines, and do not count.
+    private static func startError(_ name: String, _ value: String) -> SettingError? {
+        var line = name + "="
+        for character in value {
+            line += character == "\\" ? "\\\\" : character.isNewline ? " " : String(character)
+        }
+        guard case .inFile(_, let error)? = SettingsReview(file: Array(line.utf8)).errors.first else {
+            return nil
+        }
+        return error
+    }
+
+    /// GSSAPI is Kafka's default mechanism, so it counts only for listeners with SASL.
+    private static func usesKerberos(_ broker: KafkaSurvey.Broker) -> Bool {
+        func entries(_ text: String?) -> [[String]] {
+            (text ?? "").lowercased().split { $0 == "," || $0 == " " }
+                .map { entry in entry.split(separator: ":").map { String($0) } }
+        }
+        let protocols = entries(broker.value("listener.security.protocol.map"))
+        for listener in entries(broker.value("listeners")).compactMap(\.first) {
+            let security: String = protocols.first { $0.first == listener }?.last ?? listener
+            let mechanisms =
+                broker.value("listener.name.\(listener).sasl.enabled.mechanisms")
+                ?? broker.value("sasl.enabled.mechanisms")
+            if security.hasPrefix("sasl_"), entries(mechanisms).contains(["gssapi"]) { return true }
+        }
+        return false
+    }
+}
