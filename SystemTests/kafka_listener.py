@@ -130,11 +130,13 @@ class KafkaListener:
 
     def _serve(self, client: socket.socket) -> None:
         """One request at a time, as in Kafka."""
-        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.target)) as node:
+        target = ("127.0.0.1", self.target)
+        with contextlib.suppress(OSError), client, socket.create_connection(target) as node:
             while True:
                 request = self._receive(client)
                 response = self._refusal(request) if self._is_kafka else None
                 if response is None:
+                    request = self._translated(request)
                     node.sendall(pack(">i", len(request)) + request)
                     response = self._adapted(self._receive(node), *unpack_from(">hh", request))
                 client.sendall(pack(">i", len(response)) + response)
@@ -145,6 +147,15 @@ class KafkaListener:
         if len(prefix) < 4:
             raise ConnectionResetError
         return peer.recv(int.from_bytes(prefix), socket.MSG_WAITALL)
+
+    def _translated(self, request: bytes) -> bytes:
+        """Gives a heartbeat the client ID of a Kafka broker, so that dmq reads its offset as Kafka does."""
+        key, _, _, name_length = unpack_from(">hhih", request)
+        if not self._is_kafka or key != HEARTBEAT:
+            return request
+        rest = request[10 + name_length :]
+        name = b"%d" % unpack_from(">i", rest, 1)
+        return request[:8] + pack(">h", len(name)) + name + rest
 
     def _adapted(self, response: bytes, key: int, version: int) -> bytes:
         if self._is_kafka and key == API_VERSIONS and version >= 3:

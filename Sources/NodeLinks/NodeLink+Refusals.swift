@@ -2,8 +2,8 @@ internal import Base
 internal import KafkaProtocol
 
 extension NodeLink {
-    /// Logs that two nodes do not understand each other, once for each API. Their requests are repeated in the
-    /// background, so nobody else would see the error. Clients report it to their callers.
+    /// Logs that two nodes do not understand each other, once for each API. Their requests are repeated in
+    /// the background, which would hide the error. Clients report it to their callers.
     /// - Returns: the error.
     func noting(_ error: LinkError, of api: APIKey) -> LinkError {
         if configuration.clusterID != nil, misunderstoodAPIs.insert(api.rawValue).inserted {

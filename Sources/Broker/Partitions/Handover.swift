@@ -33,6 +33,7 @@ final class Handover {
     private var quietTime: UInt64 = 0
     /// Forwarded and not answered yet. The connections to other brokers end with the node.
     private var forwardedCount = 0
+    private var mayForward = true
 
     private static let holdMilliseconds: Int64 = 2_000
     /// How long partitions are not given up because appends wait for their replicas.
@@ -75,7 +76,11 @@ final class Handover {
     private func awaitQuiet(until end: UInt64, _ done: @escaping () -> Void) {
         let now = core.lane.now
         let isQuiet = held.isEmpty && forwardedCount == 0 && now >= quietTime
-        if isQuiet || now >= end { return done() }
+        if isQuiet || now >= end {
+            // Kafka's leaders take so long for their first records that the node would end meanwhile.
+            mayForward = core.quorum.kafkaController == nil
+            return done()
+        }
         core.lane.schedule(afterMilliseconds: 1) { [self] in awaitQuiet(until: end, done) }
     }
 
@@ -106,9 +111,9 @@ final class Handover {
 
     /// Sends records to the broker that leads their partition now.
     /// - Parameter done: called once with its answer.
-    /// - Returns: false if no other broker is known to lead it.
+    /// - Returns: false if no other broker is known to lead it, or if it is too late.
     func forward(_ records: ForwardedRecords, _ done: @escaping (ProduceAnswer) -> Void) -> Bool {
-        guard isActive, let leader = core.peer(leading: records.partition) else { return false }
+        guard isActive, mayForward, let leader = core.peer(leading: records.partition) else { return false }
         quietTime = core.lane.moment(afterMilliseconds: Self.quietMilliseconds)
         let known = routes[records.partition]
         let route = known?.leader == leader ? known : nil

@@ -193,8 +193,10 @@ public final class QuorumEndpoint: QuorumMessenger {
             // Of two processes with one node ID, the one without metadata has come second.
             if error == .answered(.duplicateVoter), driver.endOffset == .zero { driver.failAsDuplicate() }
             let isNew = loggedErrors.updateValue(error, forKey: request.receiver) != error
-            // Usual while a node starts or stops.
-            let isPassing = error == .answered(.brokerNotAvailable) || error == .answered(.requestTimedOut)
+            // Usual while a node starts or stops, and when a bootstrap address is this node's own.
+            let isPassing =
+                error == .answered(.brokerNotAvailable) || error == .answered(.requestTimedOut)
+                || (request.receiver < 0 && error == .answered(.invalidRequest))
             logger.log(
                 isNew && !isPassing ? .warn : .debug, "invalid response from another node",
                 [LogField("node", request.receiver), LogField("reason", error)])

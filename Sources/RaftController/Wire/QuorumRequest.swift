@@ -32,7 +32,7 @@ public enum QuorumRequest: Equatable, Sendable {
     }
 
     /// Stands for the response of a voter that does not know pre-votes (Kafka 3.9); nil for other requests.
-    /// It grants the pre-vote, which binds nobody: the voter decides in the election that follows.
+    /// It grants the pre-vote, which is not binding: the voter decides in the election that follows.
     public var assumedPreVote: QuorumResponse? {
         guard let asked = preVote else { return nil }
         let partition = VoteResponse.PartitionData(

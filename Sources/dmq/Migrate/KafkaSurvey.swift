@@ -1,3 +1,4 @@
+import Base
 import ClusterMetadata
 internal import ClusterTools
 import DMQClient
@@ -46,7 +47,7 @@ struct KafkaSurvey {
 
 extension KafkaSurvey {
     /// A voter that has not caught up with the leader for so long cannot stand in for another.
-    private static let longestLagMilliseconds: Int64 = 5_000
+    private static let longestLagMilliseconds: Int64 = 2_000
 
     /// Sends only requests that describe or list.
     init(_ admin: Admin) async throws {

@@ -1,3 +1,4 @@
+import Base
 import Settings
 
 /// The settings and plug-ins of Kafka's brokers.

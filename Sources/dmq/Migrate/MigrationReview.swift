@@ -1,3 +1,4 @@
+import Base
 import ClusterMetadata
 import Settings
 

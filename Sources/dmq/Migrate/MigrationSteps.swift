@@ -13,8 +13,8 @@ enum MigrationSteps {
             "Replace one node at a time, in this order. After each, wait until dmq migrate check finds no "
                 + "blocker. To go back, stop dmq in order and start Kafka on the same directories.")
         return steps + nodes + [
-            "When you have decided to stay: dmq config set dmq.balancer.enable=true, and follow the advice of "
-                + "dmq cluster health."
+            "When you have decided to stay: dmq config set --broker all dmq.balancer.enable=true, and "
+                + "follow the advice of dmq cluster health."
         ]
     }
 
@@ -29,8 +29,8 @@ enum MigrationSteps {
                 steps.append("Broker and controller \(id): \(replacement(like: broker))")
             } else if survey.hasKafkaControllers, !survey.brokers.contains(where: { $0.id == id }) {
                 steps.append(
-                    "Controller \(id), if Kafka still runs it: stop Kafka, then start dmq with the controller's "
-                        + "file and the --set options of the brokers")
+                    "Controller \(id), if Kafka still runs it: stop Kafka, then start dmq with the "
+                        + "same file and the --set options of the brokers")
             }
         }
         return steps
