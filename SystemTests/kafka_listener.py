@@ -110,9 +110,9 @@ class KafkaListener:
         self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def become_dmq(self) -> None:
-        """Ends all connections, as a restart would. New ones see the node as it is."""
-        self._is_kafka = False
+    def switch(self, *, is_kafka: bool) -> None:
+        """Ends all connections, as a restart would. Without `is_kafka`, new ones see dmq as it is."""
+        self._is_kafka = is_kafka
         for client in list(self._clients):
             with contextlib.suppress(OSError):
                 client.shutdown(socket.SHUT_RDWR)
@@ -154,7 +154,7 @@ class KafkaListener:
         if not self._is_kafka or key != HEARTBEAT:
             return request
         rest = request[10 + name_length :]
-        name = b"%d" % unpack_from(">i", rest, 1)
+        name = b"%d" % unpack_from(">i", rest, 1)[0]
         return request[:8] + pack(">h", len(name)) + name + rest
 
     def _adapted(self, response: bytes, key: int, version: int) -> bytes:

@@ -45,7 +45,7 @@ def start_controller(system, number, listeners):
         "dmq.balancer.enable": "false",
         "min.insync.replicas": 1,
     }
-    return system.start_broker(SMALL | settings)
+    return system.start_broker(SMALL | settings, system.folder / f"controller-{number}")
 
 
 def start_broker(system, number, controllers, listener=None):
@@ -111,7 +111,7 @@ def test_a_broker_joins_follows_and_leads(system, kafka, release):
         with pytest.raises((struct.error, ConnectionError)):
             request(new, UPDATE_FEATURES, 2, struct.pack(">bibbb", 0, 1000, 1, 0, 0))
     rest = Rest(new)
-    assert b"controller 1 runs Kafka" in put_key(rest).body
+    assert b"node 1 was last seen running Kafka" in put_key(rest).body
     assert b"the balancer cannot be used" in rest.send("GET", "balance").body
     rest.get("metadata/topics/events?consistency=linearizable")
 
@@ -137,25 +137,37 @@ def test_a_broker_joins_follows_and_leads(system, kafka, release):
 @pytest.mark.parametrize("release", FEATURES)
 def test_own_features_wait_for_the_last_controller(system, kafka, release):
     controllers = [kafka(release, "controller") for _ in range(3)]
+
     # The third voter starts later, so that it cannot lead.
-    for number in (1, 2):
-        start_controller(system, number, controllers)
+    def start_two(is_kafka):
+        for listener in controllers[:2]:
+            listener.switch(is_kafka=is_kafka)
+        return [start_controller(system, number, controllers) for number in (1, 2)]
+
+    # dmq founds no cluster with voters that lack pre-votes.
+    founders = start_two(is_kafka=False)
+    eventually(lambda: sum("data in" in log.read_text() for log in system.folder.glob("*broker.log")) == 2)
+    for process in founders:
+        process.kill()
+        process.wait()
+    start_two(is_kafka=True)
     broker = start_broker(system, 4, controllers[:2])
     assert any((VOTE, listener.versions[VOTE][-1]) in listener.seen for listener in controllers)
     registration = struct.pack(">bi16sbbbb", 0, 3, b"incarnation", 0, 1, 1, 0)
     eventually(lambda: request(broker.address, CONTROLLER_REGISTRATION, 0, registration)[5:7] == b"\0\0")
 
     for listener in controllers[:2]:
-        listener.become_dmq()
+        listener.switch(is_kafka=False)
     rest = Rest(broker.address)
-    eventually(lambda: b"controller 3 runs Kafka" in put_key(rest).body)
+    eventually(lambda: b"node 3 was last seen running Kafka" in put_key(rest).body)
+    assert "running Kafka" in dmq(system, broker.address, "cluster features --set metadata.version=30", 1)
     report = json.loads(dmq(system, broker.address, "migrate check --json", status=1))
     assert report["kafkaControllers"]
     assert "3" in report["findings"][0]["names"]
 
     start_controller(system, 3, controllers)
     eventually(lambda: system.run(system.dmq, "migrate", "check", "-b", broker.address).status == 0)
-    assert b"controller 3 runs Kafka" in put_key(rest).body
-    controllers[2].become_dmq()
+    assert b"node 3 was last seen running Kafka" in put_key(rest).body
+    controllers[2].switch(is_kafka=False)
     eventually(lambda: put_key(rest).status < 300)
     assert "all nodes run dmq" in dmq(system, broker.address, "migrate check")

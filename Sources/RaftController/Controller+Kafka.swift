@@ -2,15 +2,17 @@ public import ClusterMetadata
 internal import KafkaProtocol
 internal import RaftConsensus
 
-/// A quorum in which Kafka runs some of the voters (decision 0059).
+/// A cluster in which Kafka runs some of the nodes (decision 0059).
 extension Controller {
     /// Kafka's default of `controller.quorum.fetch.timeout.ms`.
     private static let kafkaFetchMilliseconds: Int64 = 2_000
 
-    /// The node IDs of the other voters that Kafka runs, according to the metadata.
-    public var kafkaVoters: [Int32] {
-        guard image.isAdoptedFromKafka else { return [] }
-        return voterIDs.filter { $0 != configuration.nodeID && image.isKafkaController($0) }
+    /// The ID of another voter or an unfenced broker that Kafka runs, according to the metadata.
+    public var kafkaNode: Int32? {
+        guard image.isAdoptedFromKafka else { return nil }
+        let voters = voterIDs.filter { image.isKafkaController($0) }
+        let brokers = image.kafkaBrokers.filter { !$0.isFenced }.map(\.id)
+        return (voters + brokers).first { $0 != configuration.nodeID }
     }
 
     /// Lengthens the quorum's time-outs to Kafka's defaults, or restores them. With dmq's, a pause for
@@ -21,20 +23,47 @@ extension Controller {
             isPresent ? min(max(factor, 1), RaftConfiguration.maximumBackoffFactor) : 1
     }
 
-    /// Refuses records that would be lost when one of Kafka's voters leads.
-    func checkFitsKafka(_ records: [MetadataRecord]) throws(CommandRefusal) {
-        guard let voter = kafkaVoters.first, records.contains(where: { image.needsOwnControllers($0) })
-        else { return }
-        throw CommandRefusal(feature: "this feature", kafkaController: voter)
+    /// Refuses a decision that Kafka's nodes would lose, or could not follow.
+    func checkFitsKafka<Outcome>(_ decision: Decision<Outcome>) throws(CommandRefusal) {
+        guard decision.raisesKRaftVersion || !decision.records.isEmpty, let node = kafkaNode else { return }
+        var changesLevels = decision.raisesKRaftVersion
+        for record in decision.records {
+            if case .featureLevel = record { changesLevels = true }
+            if image.needsOwnControllers(record) {
+                throw CommandRefusal(feature: "this feature", kafkaNode: node)
+            }
+        }
+        if changesLevels { throw CommandRefusal(feature: "other feature levels", kafkaNode: node) }
+    }
+}
+
+extension RegisterBroker {
+    fileprivate static let ownMark = "dmq.broker"
+
+    /// What dmq adds to its features when it registers with Kafka: those that Kafka demands, and a mark.
+    public static let featuresForKafka = ClusterFeature.tolerated.merging([ownMark: 0...1]) { $1 }
+}
+
+extension MetadataImage {
+    /// The brokers whose last registration is Kafka's. Kafka 3 supports older metadata versions than dmq, and
+    /// Kafka 4 has features that dmq names only together with its mark.
+    var kafkaBrokers: [BrokerImage] {
+        guard isAdoptedFromKafka else { return [] }
+        return brokers.sorted.filter { broker in
+            let oldest: Int16 = broker.features[MetadataVersion.featureName]?.lowerBound ?? .max
+            if oldest < MetadataVersion.oldest.rawValue { return true }
+            return broker.features[RegisterBroker.ownMark] == nil
+                && ClusterFeature.tolerated.keys.contains { broker.features[$0] != nil }
+        }
     }
 }
 
 extension CommandRefusal {
     /// The refusal of a feature that needs dmq's controller.
-    public init(feature: String, kafkaController id: Int32) {
+    public init(feature: String, kafkaNode id: Int32) {
         self.init(
             .unsupportedVersion,
-            "\(feature) cannot be used until all controllers run dmq; controller \(id) runs Kafka")
+            "\(feature) cannot be used until all nodes run dmq; node \(id) was last seen running Kafka")
     }
 }
 

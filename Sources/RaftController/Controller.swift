@@ -224,7 +224,7 @@ public final class Controller {
         let decision: Decision<Command.Outcome>
         do {
             decision = try command.decide(pendingImage, &context)
-            try checkFitsKafka(decision.records)
+            try checkFitsKafka(decision)
             if decision.raisesKRaftVersion { try raiseKRaftVersion() }
         } catch {
             generator = context.generator

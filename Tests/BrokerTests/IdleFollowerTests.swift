@@ -58,9 +58,10 @@ private final class FollowedBroker {
     var responseCount: Int { fixture.core.lane.counters.responses.value }
 
     /// Sends a fetch of the session that may wait for 500 ms.
-    func poll(_ partitions: [(partition: Int32, offset: Int64)] = []) throws {
+    func poll(_ partitions: [(partition: Int32, offset: Int64)] = [], isKafka: Bool = false) throws {
         var request = BrokerClient.fetch("events", partitions, wait: 500, session: session)
         request.replicaID = 2
+        if !isKafka { request.unknownTaggedFields = [FetchNumberField.make(UInt64(session.epoch))] }
         if !partitions.isEmpty { request.topics[0].partitions[0].logStartOffset = .zero }
         try client.send(request, version: 12)
         fixture.settle()
@@ -107,6 +108,17 @@ struct IdleFollowerTests {
         let broker = try idle()
         broker.fixture.advance(milliseconds: 10_000)
         #expect(try broker.changedPartitions().isEmpty)
+    }
+
+    @Test("a follower of Kafka is answered in time, because it cannot ask for more partitions meanwhile")
+    func kafka() throws {
+        let broker = try FollowedBroker()
+        try broker.poll([(0, 0)], isKafka: true)
+        broker.fixture.advance(milliseconds: 500)
+        _ = try broker.changedPartitions()
+        try broker.poll(isKafka: true)
+        broker.fixture.advance(milliseconds: 500)
+        #expect(broker.responseCount == 2)
     }
 
     @Test("a follower that is not in sync is answered in time, because it joins by its next fetch")

@@ -38,6 +38,18 @@ import Testing
         #expect(steps[2].hasSuffix("--set min.insync.replicas=1"))
     }
 
+    @Test("controllers get the settings of replaced brokers, and replicas are checked to the end")
+    func lastSteps() {
+        var survey = Self.survey()
+        survey.brokers = [
+            KafkaSurvey.Broker(id: 4, settings: ["min.insync.replicas": "1"], defaults: ["dmq.lanes": "0"])
+        ]
+        #expect(MigrationSteps.all(survey, MigrationReview(survey))[2].hasSuffix("min.insync.replicas=1"))
+        survey.hasKafkaControllers = false
+        survey.topics[0].isInSync = false
+        #expect(MigrationReview(survey).isBlocked)
+    }
+
     @Test("versions, features and the state of the cluster")
     func cluster() {
         expect("blocker: the cluster has no metadata.version") { $0.features = [:] }

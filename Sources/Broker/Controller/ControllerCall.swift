@@ -39,7 +39,9 @@ final class ControllerCall<Command: BrokerCommand> {
         case .unknown: completeOrRetry(.failure(CommandRefusal(.notController, "no controller is known")))
         case .node(let leader, let address):
             guard Command.Request.apiKey == .createTopics else {
-                return ask(leader, at: address, .membership) { [self] in completeOrRetry($0) }
+                // Heartbeats must not wait behind bulky requests.
+                let use: PeerLinks.Use = Command.Request.apiKey == .commitRemoteLog ? .commands : .membership
+                return ask(leader, at: address, use) { [self] in completeOrRetry($0) }
             }
             // Created topics must be known to this node when the answer arrives, as for a client's request.
             guard host.kafka.contains(leader) else { return forward(to: leader, at: address) }
@@ -75,7 +77,9 @@ final class ControllerCall<Command: BrokerCommand> {
             } catch {
                 // `BrokerMembership` knows which refusals of its requests are usual, and logs the others.
                 let api = Command.Request.apiKey
-                if api != .brokerRegistration, api != .brokerHeartbeat { host.note(error, of: api) }
+                if api != .brokerRegistration, api != .brokerHeartbeat {
+                    host.core.peers.noteRefusal(error.code, of: api)
+                }
                 return .failure(error)
             }
         }

@@ -1,4 +1,3 @@
-internal import Base
 internal import KafkaProtocol
 internal import NodeLinks
 internal import RaftController
@@ -23,7 +22,7 @@ extension ControllerHost {
             let body = (try? result.get())?.body ?? EnvelopeResponse(errorCode: .notController)
             guard body.errorCode == .none, let response = body.responseData else {
                 let refusal = CommandRefusal(body.errorCode, "node \(leader): \(body.errorCode.message)")
-                note(refusal, of: .envelope)
+                core.peers.noteRefusal(refusal.code, of: .envelope)
                 return done(.failure(refusal))
             }
             if kafka.contains(leader) {
@@ -32,14 +31,6 @@ extension ControllerHost {
             let offset = MetadataOffsetField.read(body.unknownTaggedFields) ?? .zero
             feed.wait(for: offset, atMost: Self.metadataMilliseconds, core.lane) { done(.success(response)) }
         }
-    }
-
-    /// Logs a refusal of the active controller.
-    func note(_ refusal: CommandRefusal, of api: APIKey) {
-        if refusal.isAboutLeadership { return }
-        refusals.write(
-            .warn, "request refused by the controller", now: core.lane.now,
-            [LogField("request", api.name), LogField("error", refusal.code)])
     }
 
     /// Waits a moment for the metadata that Kafka's controller has committed by now.
@@ -58,7 +49,10 @@ extension ControllerHost {
         ])
         core.peers.ask(request, of: leader, at: address, .voters, milliseconds: PeerLinks.answerMilliseconds)
         {
-            guard let found = (try? $0.get())?.body.topics.first?.partitions.first, found.errorCode == .none
+            [self] result in
+            let body = (try? result.get())?.body
+            if let body { core.peers.noteRefusal(body.errorCode, of: .describeQuorum) }
+            guard let found = body?.topics.first?.partitions.first, found.errorCode == .none
             else { return done(nil) }
             done(found.highWatermark)
         }

@@ -51,9 +51,8 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var directories = DirectoryReporter(core, self)
     private(set) lazy var loads = LoadReporter(core, self)
     private(set) lazy var kafka = KafkaControllers(quorumMember)
-    /// Nil unless this node is the active controller, and Kafka runs no voter.
+    /// Nil unless this node is the active controller, and Kafka runs no node.
     private(set) var balancer: Balancer?
-    private(set) lazy var refusals = BoundedLog(core.logger)
     var balancerCounts = BalancerCounts()
     /// Writes snapshots and makes plans, so that the lane waits for neither.
     private let workers: BlockingWork
@@ -149,7 +148,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
 
     /// A single node balances too: its lanes and log directories.
     private func beginBalancing() {
-        guard balancer == nil, feed.quorum.kafkaController == nil else { return }
+        guard balancer == nil, feed.quorum.kafkaNode == nil else { return }
         balancer = Balancer(core, self, workers: workers)
     }
 
@@ -198,16 +197,15 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
 
     private func updateQuorumState() {
         let state = quorumState()
-        let (hadKafka, hasKafka) = (feed.quorum.kafkaController != nil, state.kafkaController != nil)
+        let (hadKafka, hasKafka) = (feed.quorum.kafkaNode != nil, state.kafkaNode != nil)
         feed.publish(state)
         kafka.watch()
         if hasKafka == hadKafka { return }
         core.logger.log(
             .info,
             hasKafka
-                ? "Kafka runs a controller: features that need dmq's are off" : "all controllers run dmq", [])
+                ? "Kafka runs a node: dmq's own features are off" : "dmq's own features are on", [])
         controller.allowForKafka(hasKafka)
-        updatePolicy()
         if hasKafka { endBalancing() } else if controller.isActive { beginBalancing() }
     }
 
@@ -339,8 +337,6 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private func updatePolicy() {
         let settings = core.configuration.settings.overridden(by: controller.image, nodeID: core.nodeID)
         controller.policy = BrokerConfiguration.policy(settings)
-        // Kafka's leaders count what a follower has fetched, whether or not it is synced.
-        if feed.quorum.kafkaController != nil { controller.policy.acknowledgesOnlySynced = false }
         mutations.update(controller.image.clientQuotas)
     }
 

@@ -31,8 +31,8 @@ final class KafkaControllers {
     func describe(in state: inout QuorumState) {
         lastLeaderID = state.leaderID ?? lastLeaderID
         state.kafkaVersions = lastLeaderID.flatMap { versions[$0] }
-        state.kafkaController =
-            state.kafkaVersions == nil ? member.controller.kafkaVoters.first : lastLeaderID
+        state.kafkaNode =
+            state.kafkaVersions == nil ? member.controller.kafkaNode : lastLeaderID
     }
 
     /// Probes the voters until Kafka runs none of them, if this node is the active controller.

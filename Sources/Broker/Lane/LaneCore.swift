@@ -177,8 +177,8 @@ struct QuorumState: Sendable, Equatable {
     var kraftVersion: Int16 = 0
     /// Since its start the node has replayed the metadata up to the epoch of a leader.
     var hasCaughtUp = false
-    /// The node ID of a voter that Kafka runs. Features that need dmq's controller are off until it is nil.
-    var kafkaController: Int32?
+    /// The ID of a voter or broker that Kafka runs. dmq's own features are off until it is nil.
+    var kafkaNode: Int32?
     /// What the active controller serves, if that is Kafka's.
     var kafkaVersions: PeerVersions?
 }

@@ -73,7 +73,7 @@ struct CoordinationClient {
         _ done: @escaping (CoordinateResponse) -> Void
     ) {
         guard request.operation == CoordinateOperation.readMetadataOffset.rawValue else {
-            let refusal = CommandRefusal(feature: "sessions, leases and keys", kafkaController: leader)
+            let refusal = CommandRefusal(feature: "sessions, leases and keys", kafkaNode: leader)
             return done(.refusal(refusal.code, refusal.message))
         }
         host.askCommittedOffset(ofKafka: leader, at: address) { offset in

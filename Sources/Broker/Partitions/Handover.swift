@@ -78,7 +78,7 @@ final class Handover {
         let isQuiet = held.isEmpty && forwardedCount == 0 && now >= quietTime
         if isQuiet || now >= end {
             // Kafka's leaders take so long for their first records that the node would end meanwhile.
-            mayForward = core.quorum.kafkaController == nil
+            mayForward = core.quorum.kafkaNode == nil
             return done()
         }
         core.lane.schedule(afterMilliseconds: 1) { [self] in awaitQuiet(until: end, done) }

@@ -30,9 +30,10 @@ enum LeaderLogStarts {
         core.peers.askWaiting(request, version: 7, of: peer, milliseconds: PeerLinks.answerMilliseconds) {
             var completed = response
             for topic in (try? $0.get())?.body.topics ?? [] {
-                for found in topic.partitions where found.errorCode == .none {
+                for found in topic.partitions {
+                    core.peers.noteRefusal(found.errorCode, of: .listOffsets)
                     let partition = TopicPartition(topic: topic.name, partition: found.partitionIndex)
-                    if let place = places[partition] {
+                    if found.errorCode == .none, let place = places[partition] {
                         completed.partitions[place].logStartOffset = found.offset
                     }
                 }

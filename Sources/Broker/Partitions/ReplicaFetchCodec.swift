@@ -75,6 +75,7 @@ final class ReplicaFetchCodec {
         try response.decode(frame.bytes, version: version, from: header.bodyPosition)
         lacksLogStart = false
         if response.errorCode != .none {
+            core.peers.noteRefusal(response.errorCode, of: .fetch)
             return ReplicaFetchResponse(sessionID: 0, isSessionLost: true, partitions: [])
         }
         var partitions = exchange(&spare, with: [])
@@ -84,6 +85,9 @@ final class ReplicaFetchCodec {
             if data.topicID != topic.id { topic = (data.topicID, core.metadata.topics[data.topicID]?.name) }
             guard let name = topic.name else { continue }
             if data.errorCode == .offsetOutOfRange, data.logStartOffset < .zero { lacksLogStart = true }
+            if data.errorCode == .topicAuthorizationFailed {
+                core.peers.noteRefusal(data.errorCode, of: .fetch)
+            }
             byteCount += data.records?.count ?? 0
             partitions.append(
                 FetchedPartition(

@@ -57,6 +57,9 @@ extension PeerLinks {
                 })
         ])
         ask(request, of: peer.id, at: peer.address, .partitions, milliseconds: Self.answerMilliseconds) {
+            if case .success(let answer) = $0 {
+                self.noteRefusal(answer.body.errorCode, of: .addPartitionsToTxn)
+            }
             guard case .success(let answer) = $0, answer.body.errorCode == .none else {
                 return done(what.partitions.map { _ in .coordinatorNotAvailable })
             }

@@ -75,6 +75,7 @@ final class PeerLinks {
     private(set) var isolatedNodes: Set<Int32> = []
     /// Nodes whose requests do not reach this one.
     private(set) var ignoredNodes: Set<Int32> = []
+    private lazy var refusals = BoundedLog(configuration.log)
     private lazy var held = HeldRequests(lane)
     /// Called with the node ID for each new connection to a controller, before its first request is sent.
     var controllerConnected: (Int32, PeerVersions) -> Void = { _, _ in }
@@ -167,6 +168,14 @@ final class PeerLinks {
             self?.waiting.remove(number)
             completion(answer)
         }
+    }
+
+    /// Logs the error code of another node's response, unless it is usual while leaders change.
+    func noteRefusal(_ code: ErrorCode, of api: APIKey) {
+        if code == .none || code.isRetriable { return }
+        refusals.write(
+            .warn, "request refused by another node", now: lane.now,
+            [LogField("request", api.name), LogField("error", code)])
     }
 
     /// Fails the unanswered requests to a node, so that other nodes are asked instead.

@@ -61,8 +61,8 @@ final class ServedAPI: Sendable {
             if isOfCluster, !access.allowsOnCluster(context), let needed = access.alternatives.last {
                 return DeniedRequest.answer(request, needed.operation, context)
             }
-            if let feature, let id = context.core.quorum.kafkaController {
-                return OwnFeatures.refuse(request, of: feature, kafkaController: id, context)
+            if let feature, let id = context.core.quorum.kafkaNode {
+                return OwnFeatures.refuse(request, of: feature, kafkaNode: id, context)
             }
             handle(request, context)
         }

@@ -174,7 +174,8 @@ public struct RegisterBroker: ControllerCommand {
             return known.hasAcknowledgedNothing(after: epoch)
         }
         let isClean = wasShutDownCleanly && isLastRun(previousEpoch ?? known?.epoch)
-        let hasSynced = isLastRun(syncedEpoch)
+        // Kafka's leaders count what a follower has fetched, whether or not it is synced.
+        let hasSynced = isLastRun(syncedEpoch) && image.kafkaBrokers.isEmpty
         // Whether all of the broker's earlier log directories are gone. If so, a replica has lost its log
         // even if the metadata do not say in which directory it was.
         let isEmpty = known.map { !$0.directories.isEmpty && $0.directories.allSatisfy(isMissing) } ?? false

@@ -33,11 +33,12 @@ public enum QuorumRequest: Equatable, Sendable {
 
     /// Stands for the response of a voter that does not know pre-votes (Kafka 3.9); nil for other requests.
     /// It grants the pre-vote, which is not binding: the voter decides in the election that follows.
+    /// An empty log is refused, or new disks could found a cluster beside that voter (decision 0044).
     public var assumedPreVote: QuorumResponse? {
         guard let asked = preVote else { return nil }
         let partition = VoteResponse.PartitionData(
             partitionIndex: asked.partitionIndex, leaderID: QuorumWire.nobody,
-            leaderEpoch: LeaderEpoch(asked.replicaEpoch), voteGranted: true)
+            leaderEpoch: LeaderEpoch(asked.replicaEpoch), voteGranted: asked.lastOffset > .zero)
         return .vote(VoteResponse(topics: [.init(topicName: MetadataLog.topic, partitions: [partition])]))
     }
 

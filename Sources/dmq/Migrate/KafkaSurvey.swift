@@ -34,6 +34,7 @@ struct KafkaSurvey {
     /// The active controller comes last.
     var voters: [Int32] = []
     var laggingVoters: [Int32] = []
+    /// Also true if that cannot be ruled out because Kafka runs a broker.
     var hasKafkaControllers = true
     var topics: [Topic] = []
     var groups: [(id: String, type: String)] = []
@@ -41,6 +42,7 @@ struct KafkaSurvey {
     var gaps: [String] = []
 
     var kafkaBrokers: [Broker] { brokers.filter(\.runsKafka) }
+    var hasKafka: Bool { hasKafkaControllers || !kafkaBrokers.isEmpty }
     /// Nil for a cluster with ZooKeeper.
     var metadataVersion: Int16? { features[MetadataVersion.featureName] }
 }
@@ -61,7 +63,10 @@ extension KafkaSurvey {
         let source = kafkaBrokers.first.map { admin.asking(broker: $0.id) } ?? admin
         do { try await readQuorum(source) } catch { gaps.append("\(error)") }
         for (_, topic) in try await admin.describeTopics().sorted(by: { $0.key < $1.key }) {
-            do { try await readTopic(try topic.get(), source) } catch { gaps.append("\(error)") }
+            do { try await readTopic(try topic.get(), source) } catch {
+                let isDeleted = (error as? ClientError)?.code == .unknownTopicOrPartition
+                if !isDeleted { gaps.append("\(error)") }
+            }
         }
         let listed = try await admin.listGroups()
         groups = listed.found.map { (id: $0.id, type: $0.type.lowercased()) }

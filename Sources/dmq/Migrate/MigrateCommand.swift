@@ -52,7 +52,7 @@ enum MigrateCommand {
         try output.line("")
         for finding in review.findings { try output.line(finding.line) }
         if !review.findings.isEmpty { try output.line("") }
-        if steps.isEmpty { try output.line("all nodes run dmq") }
+        if !survey.hasKafka, !review.isBlocked { try output.line("all nodes run dmq") }
         for (number, step) in steps.enumerated() { try output.line("\(number + 1). \(step)") }
     }
 

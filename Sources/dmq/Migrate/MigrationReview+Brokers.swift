@@ -4,7 +4,7 @@ import Settings
 /// The settings and plug-ins of Kafka's brokers.
 extension MigrationReview {
     /// Settings whose defaults may differ in a way that users notice, each with the keys that override it.
-    private static let noticeableDefaults: [(name: String, overrides: [String])] = [
+    static let noticeableDefaults: [(name: String, overrides: [String])] = [
         ("default.replication.factor", []), ("log.dir", ["log.dirs"]),
         ("log.retention.hours", ["log.retention.minutes", "log.retention.ms"]),
         ("log.message.timestamp.after.max.ms", []), ("min.insync.replicas", []),

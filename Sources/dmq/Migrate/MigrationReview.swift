@@ -35,9 +35,12 @@ struct MigrationReview {
             let more = survey.gaps.count > 1 ? " (and \(survey.gaps.count - 1) more)" : ""
             add(.blocker, "the cluster could not be inspected completely: \(first)\(more)")
         }
-        guard survey.hasKafkaControllers || !survey.kafkaBrokers.isEmpty else { return }
+        checkReplicas(survey)
+        guard survey.hasKafka else { return }
         checkFeatures(survey)
-        checkQuorum(survey)
+        if (1...2).contains(survey.voters.count) {
+            add(.note, "with fewer than three controllers, the metadata cannot change while one is replaced")
+        }
         for broker in survey.kafkaBrokers { check(broker) }
         for topic in survey.topics { check(topic) }
         for group in survey.groups { check(group: group.id, type: group.type, survey) }
@@ -82,22 +85,19 @@ struct MigrationReview {
         }
     }
 
-    private mutating func checkQuorum(_ survey: KafkaSurvey) {
+    private mutating func checkReplicas(_ survey: KafkaSurvey) {
         for id in survey.laggingVoters {
             add(
                 .blocker, "behind the metadata log; wait before you stop another node",
                 ("controller", "\(id)"))
         }
-        if (1...2).contains(survey.voters.count) {
-            add(.note, "with fewer than three controllers, the metadata cannot change while one is replaced")
+        for topic in survey.topics where !topic.isInSync {
+            add(.blocker, "replicas are out of sync; wait before you stop a broker", ("topic", topic.name))
         }
     }
 
     private mutating func check(_ topic: KafkaSurvey.Topic) {
         let subject = (kind: "topic", name: topic.name)
-        if !topic.isInSync {
-            add(.blocker, "replicas are out of sync; wait before you stop a broker", subject)
-        }
         if topic.replicaCount == 1 {
             add(.difference, "one replica, so unavailable while its broker is replaced", subject)
         } else if topic.replicaCount <= topic.minimumInSync {
@@ -133,7 +133,7 @@ struct MigrationReview {
                 subject)
         case "share":
             add(
-                .blocker, "share groups are off until all controllers run dmq; finish and delete them",
+                .blocker, "share groups are off until all nodes run dmq; finish and delete them",
                 subject)
         default:
             add(
