@@ -146,15 +146,14 @@ def test_own_features_wait_for_the_last_controller(system, kafka, release):
 
     # dmq founds no cluster with voters that lack pre-votes.
     founders = start_two(is_kafka=False)
-    eventually(lambda: sum("data in" in log.read_text() for log in system.folder.glob("*broker.log")) == 2)
+    broker = start_broker(system, 4, controllers[:2])
     for process in founders:
         process.kill()
         process.wait()
     start_two(is_kafka=True)
-    broker = start_broker(system, 4, controllers[:2])
-    assert any((VOTE, listener.versions[VOTE][-1]) in listener.seen for listener in controllers)
     registration = struct.pack(">bi16sbbbb", 0, 3, b"incarnation", 0, 1, 1, 0)
     eventually(lambda: request(broker.address, CONTROLLER_REGISTRATION, 0, registration)[5:7] == b"\0\0")
+    assert any((VOTE, listener.versions[VOTE][-1]) in listener.seen for listener in controllers)
 
     for listener in controllers[:2]:
         listener.switch(is_kafka=False)
