@@ -73,6 +73,8 @@ struct GroupDescription {
             of: id, ConsumerGroupDescribeRequest(groupIDs: [id]), version: 0
         ) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
+        // From a coordinator of Kafka that has this protocol switched off.
+        if found.errorCode == .unsupportedVersion { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
         try checkMayDescribe(
             found.members.flatMap(\.assignment.topicPartitions).map(\.topicName), of: id, call)
@@ -122,7 +124,9 @@ struct GroupDescription {
         let response = try call.askCoordinator(
             of: id, DescribeGroupsRequest(groups: [id]), version: 6
         ) { $0.groups.first?.errorCode }
-        guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
+        // Before version 6, which Kafka 3.9 lacks, an unknown group is described as dead.
+        guard let found = response.groups.first, !isAbsence(found.errorCode), found.groupState != "Dead"
+        else { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
         return GroupDescription(
             type: "classic", protocolType: found.protocolType, state: found.groupState, epoch: nil,

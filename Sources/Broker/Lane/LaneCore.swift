@@ -177,6 +177,10 @@ struct QuorumState: Sendable, Equatable {
     var kraftVersion: Int16 = 0
     /// Since its start the node has replayed the metadata up to the epoch of a leader.
     var hasCaughtUp = false
+    /// The ID of a voter or broker that Kafka runs. dmq's own features are off until it is nil.
+    var kafkaNode: Int32?
+    /// What the active controller serves, if that is Kafka's.
+    var kafkaVersions: PeerVersions?
 }
 
 extension SettingValues {

@@ -1,0 +1,82 @@
+public import ClusterMetadata
+internal import KafkaProtocol
+internal import RaftConsensus
+
+/// A cluster in which Kafka runs some of the nodes (decision 0059).
+extension Controller {
+    /// Kafka's default of `controller.quorum.fetch.timeout.ms`.
+    private static let kafkaFetchMilliseconds: Int64 = 2_000
+
+    /// The ID of another voter or an unfenced broker that Kafka runs, according to the metadata.
+    public var kafkaNode: Int32? {
+        guard image.isAdoptedFromKafka else { return nil }
+        let voters = voterIDs.filter { image.isKafkaController($0) }
+        let brokers = image.kafkaBrokers.filter { !$0.isFenced }.map(\.id)
+        return (voters + brokers).first { $0 != configuration.nodeID }
+    }
+
+    /// Lengthens the quorum's time-outs to Kafka's defaults, or restores them. With dmq's, a pause for
+    /// garbage collection would cause an election, or end the download of a snapshot.
+    public func allowForKafka(_ isPresent: Bool) {
+        let factor = Int(Self.kafkaFetchMilliseconds / max(configuration.times.fetch, 1))
+        quorum.minimumBackoffFactor =
+            isPresent ? min(max(factor, 1), RaftConfiguration.maximumBackoffFactor) : 1
+    }
+
+    /// Refuses a decision that Kafka's nodes would lose, or could not follow.
+    func checkFitsKafka<Outcome>(_ decision: Decision<Outcome>) throws(CommandRefusal) {
+        guard decision.raisesKRaftVersion || !decision.records.isEmpty, let node = kafkaNode else { return }
+        var changesLevels = decision.raisesKRaftVersion
+        for record in decision.records {
+            if case .featureLevel = record { changesLevels = true }
+            if image.needsOwnControllers(record) {
+                throw CommandRefusal(feature: "this feature", kafkaNode: node)
+            }
+        }
+        if changesLevels { throw CommandRefusal(feature: "other feature levels", kafkaNode: node) }
+    }
+}
+
+extension RegisterBroker {
+    fileprivate static let ownMark = "dmq.broker"
+
+    /// What dmq adds to its features when it registers with Kafka: those that Kafka demands, and a mark.
+    public static let featuresForKafka = ClusterFeature.tolerated.merging([ownMark: 0...1]) { $1 }
+}
+
+extension MetadataImage {
+    /// The brokers whose last registration is Kafka's. Kafka 3 supports older metadata versions than dmq, and
+    /// Kafka 4 has features that dmq names only together with its mark.
+    var kafkaBrokers: [BrokerImage] {
+        guard isAdoptedFromKafka else { return [] }
+        return brokers.sorted.filter { broker in
+            let oldest: Int16 = broker.features[MetadataVersion.featureName]?.lowerBound ?? .max
+            if oldest < MetadataVersion.oldest.rawValue { return true }
+            return broker.features[RegisterBroker.ownMark] == nil
+                && ClusterFeature.tolerated.keys.contains { broker.features[$0] != nil }
+        }
+    }
+}
+
+extension CommandRefusal {
+    /// The refusal of a feature that needs dmq's controller.
+    public init(feature: String, kafkaNode id: Int32) {
+        self.init(
+            .unsupportedVersion,
+            "\(feature) cannot be used until all nodes run dmq; node \(id) was last seen running Kafka")
+    }
+}
+
+/// Notes that dmq runs a controller that Kafka has run before. The outcome is whether that is news.
+public struct ReplaceKafkaController: ControllerCommand {
+    private let controllerID: Int32
+
+    public init(controllerID: Int32) { self.controllerID = controllerID }
+
+    public func decide(
+        _ image: MetadataImage, _ context: inout DecisionContext
+    ) throws(CommandRefusal) -> Decision<Bool> {
+        guard let record = image.replacement(ofKafkaController: controllerID) else { return Decision(false) }
+        return Decision(true, records: [record])
+    }
+}
