@@ -199,9 +199,6 @@ let package = Package(
         // Level 4: groups, committed offsets and transactions.
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
-        // Level 4: the decisions of mirrors, as pure functions.
-        library("Mirror", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
-
         // Level 5: the node.
         library(
             "Broker",
@@ -211,7 +208,7 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Mirror", "Queues",
+                "ClusterRules", "Balancing", "Queues",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.

@@ -85,9 +85,6 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "RemoteLog", level: 4,
         ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
-    ModuleRule(
-        "Mirror", level: 4,
-        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -108,7 +105,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing", "Mirror", "Queues",
+            "ClusterRules", "Balancing", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,

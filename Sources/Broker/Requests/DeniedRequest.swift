@@ -40,7 +40,6 @@ extension DescribeClusterResponse: ExplainedResponse {}
 extension DescribeQuorumResponse: ExplainedResponse {}
 extension DescribeUserScramCredentialsResponse: ExplainedResponse {}
 extension ListPartitionReassignmentsResponse: ExplainedResponse {}
-extension ManageMirrorResponse: ExplainedResponse {}
 extension RemoveRaftVoterResponse: ExplainedResponse {}
 extension ShareGroupHeartbeatResponse: ExplainedResponse {}
 extension UnregisterBrokerResponse: ExplainedResponse {}

@@ -99,9 +99,6 @@ public enum MessageCatalog {
         BalanceRequest.self,
         ReportLoadRequest.self,
         CommitRemoteLogRequest.self,
-        ManageMirrorRequest.self,
-        UpdateMirrorRequest.self,
-        MirrorProgressRequest.self,
     ]
 
     /// By API key.
@@ -200,9 +197,6 @@ public enum MessageCatalog {
         BalanceResponse.self,
         ReportLoadResponse.self,
         CommitRemoteLogResponse.self,
-        ManageMirrorResponse.self,
-        UpdateMirrorResponse.self,
-        MirrorProgressResponse.self,
     ]
 
     /// By name.
