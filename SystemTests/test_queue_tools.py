@@ -1,6 +1,7 @@
 """Share groups in the command line, REST, backups, dmq-dump-log and dmq-bench."""
 
 import json
+import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -139,6 +140,16 @@ def test_a_receipt_settles_only_its_own_delivery(queue):
     for place in (f"jobs:0:{2**63 - 1}", "jobs:7:0", "missing:0:0"):
         assert queue.acknowledge(accept=[{"receipt": f"{place}:{member}"}])
     queue.rest.post("queues/workers/topics/missing/receive", status=404)
+
+
+def test_a_call_stops_waiting_when_its_caller_has_gone(queue):
+    queue.create().try_receive()
+    host, port = queue.address.split(":")
+    path = "/api/v1/queues/workers/topics/jobs/receive?waitMs=30s"
+    with socket.create_connection((host, int(port)), timeout=20) as connection:
+        connection.sendall(f"POST {path} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
+        connection.shutdown(socket.SHUT_WR)
+        assert b" 200 " in connection.recv(100)
 
 
 def test_offsets_without_records_are_finished(system):

@@ -43,7 +43,7 @@ public struct ShareSessions: Sendable {
 
     public static let openingEpoch: Int32 = 0
     public static let closingEpoch: Int32 = -1
-    /// dmq only: the request stands alone. Its locks do not end with the connection, and no session is stored.
+    /// dmq only: the request stands alone. Its locks outlast the connection, and no session is stored.
     public static let sessionlessEpoch = Int32.min
 
     private let sessionLimit: Int

@@ -1,8 +1,8 @@
 import KafkaProtocol
 import RecordFormat
 
-// Records of share groups (KIP-932) as their fields: members in `__consumer_offsets`, and the state of records
-// in `__share_group_state`.
+// Records of share groups (KIP-932) as their fields: members in `__consumer_offsets`, and the state of
+// records in `__share_group_state`.
 
 extension InternalTopic {
     /// Nil if the record is not understood.

@@ -23,6 +23,14 @@ final class QueueReceiver {
 
     /// How long one of several leaders may wait for records.
     private static let turnMilliseconds: Int64 = 100
+    /// The same for the only leader. A caller that has gone may still lock records for this time.
+    private static let longTurnMilliseconds: Int64 = 500
+
+    /// Whether the caller has closed its connection, or has sent its next request.
+    private var hasCallerMovedOn: Bool {
+        let sources: [any Pollable] = [call.connection.socket]
+        return sources.waitUntilReadable(nanoseconds: 0).contains(true)
+    }
 
     private var now: UInt64 { call.server.timeSource.monotonicNanoseconds() }
 
@@ -57,11 +65,13 @@ final class QueueReceiver {
         if !received.isEmpty { return .done(answer) }
         if !isFirstRound {
             if let failure { throw failure }
-            if left == 0 { return .done(answer) }
+            if left == 0 || hasCallerMovedOn { return .done(answer) }
         }
         let partitions = shares[turn % shares.count]
         turn += 1
-        let wait = isFirstRound ? 0 : min(left, shares.count == 1 ? left : Self.turnMilliseconds)
+        let wait =
+            isFirstRound
+            ? 0 : min(left, shares.count == 1 ? Self.longTurnMilliseconds : Self.turnMilliseconds)
         let question = LeaderQuestion(
             partition: TopicPartition(topic: topic, partition: partitions[0]),
             request: request(partitions, waitMilliseconds: wait), version: 2, call: call

@@ -340,8 +340,8 @@ final class ShareSession {
         leases.removeAll { $0.held.isLost }
     }
 
-    /// Renewals have a request of their own: a group may refuse them, and with them all that is said about the
-    /// partition.
+    /// Renewals have a request of their own: a group may refuse them, and with them all acknowledgements
+    /// of the partition.
     /// - Returns: whether there was anything to renew.
     private func sendRenewal() -> Bool {
         var verdicts: Verdicts = [:]
@@ -362,7 +362,7 @@ final class ShareSession {
             let granted = Set(try results(answer.body).filter { $0.1.errorCode == .none }.map { $0.0 })
             lockMilliseconds = Int64(max(answer.body.acquisitionLockTimeoutMilliseconds, 3))
             for (index, lease) in leases.enumerated() {
-                // Counted from the response, or the renewals of a slow broker would leave no turn to the rest.
+                // Counted from the response, or the renewals of a slow broker would crowd out the rest.
                 leases[index].nextRenewal = renewalTime
                 guard granted.contains(lease.held.id), renewed.contains(ObjectIdentifier(lease.held)) else {
                     continue

@@ -106,7 +106,7 @@ struct DeadLetterCommand {
     /// - Returns: whether no letter was skipped.
     func redrive() async throws -> Bool {
         let reader = try await makeReader(includesSent: false)
-        // Whoever may write dead letters must not be able to direct this user's writes to any topic.
+        // A forged dead letter must not be able to direct this user's writes to any topic.
         let partitions = Set(try await Admin(client).shareGroupOffsets(of: group).keys)
         if partitions.isEmpty { throw CommandFailure("there is no share group \(group) that reads a topic") }
         // A missing permission shows before anything is sent.
