@@ -34,6 +34,10 @@ public enum SettingsPage {
         Difference(
             name: "metadata.log.segment.bytes", kafka: "1073741824",
             reason: "records that a snapshot covers are only deleted in whole segments"),
+        Difference(name: "remote.log.storage.system.enable", kafka: "false", reason: "the URL is enough"),
+        Difference(
+            name: "remote.log.manager.task.interval.ms", kafka: "30000",
+            reason: "closed segments reach the bucket sooner"),
         Difference(
             name: "min.insync.replicas", kafka: "1",
             reason: "acknowledged records are on two machines if the topic is replicated"),

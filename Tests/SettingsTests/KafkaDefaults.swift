@@ -15,6 +15,8 @@ let kafkaTopicDefaults = kafkaDefaults(
     follower.replication.throttled.replicas
     index.interval.bytes 4096
     leader.replication.throttled.replicas
+    local.retention.bytes -2
+    local.retention.ms -2
     max.compaction.lag.ms 9223372036854775807
     max.message.bytes 1048588
     message.timestamp.after.max.ms 3600000
@@ -24,6 +26,9 @@ let kafkaTopicDefaults = kafkaDefaults(
     min.compaction.lag.ms 0
     min.insync.replicas 1
     preallocate false
+    remote.log.copy.disable false
+    remote.log.delete.on.disable false
+    remote.storage.enable false
     retention.bytes -1
     retention.ms 604800000
     segment.bytes 1073741824
@@ -71,11 +76,24 @@ let kafkaBrokerDefaults = kafkaDefaults(
     delegation.token.max.lifetime.ms 604800000
     delegation.token.secret.key -
     delete.topic.enable true
+    errors.deadletterqueue.auto.create.topics.enable false
+    errors.deadletterqueue.topic.name.prefix dlq.
     fetch.max.bytes 57671680
     follower.replication.throttled.rate 9223372036854775807
     group.consumer.assignors uniform,range
-    errors.deadletterqueue.auto.create.topics.enable false
-    errors.deadletterqueue.topic.name.prefix dlq.
+    group.consumer.heartbeat.interval.ms 5000
+    group.consumer.max.heartbeat.interval.ms 15000
+    group.consumer.max.session.timeout.ms 60000
+    group.consumer.max.size 2147483647
+    group.consumer.migration.policy bidirectional
+    group.consumer.min.heartbeat.interval.ms 5000
+    group.consumer.min.session.timeout.ms 45000
+    group.consumer.session.timeout.ms 45000
+    group.coordinator.rebalance.protocols classic,consumer,streams
+    group.initial.rebalance.delay.ms 3000
+    group.max.session.timeout.ms 1800000
+    group.max.size 2147483647
+    group.min.session.timeout.ms 6000
     group.share.delivery.count.limit 5
     group.share.heartbeat.interval.ms 5000
     group.share.max.delivery.count.limit 10
@@ -93,25 +111,6 @@ let kafkaBrokerDefaults = kafkaDefaults(
     group.share.partition.max.record.locks 2000
     group.share.record.lock.duration.ms 30000
     group.share.session.timeout.ms 45000
-    share.coordinator.snapshot.update.records.per.snapshot 500
-    share.coordinator.state.topic.min.isr 2
-    share.coordinator.state.topic.num.partitions 50
-    share.coordinator.state.topic.replication.factor 3
-    share.coordinator.state.topic.segment.bytes 104857600
-    share.coordinator.write.timeout.ms 5000
-    group.consumer.heartbeat.interval.ms 5000
-    group.consumer.max.heartbeat.interval.ms 15000
-    group.consumer.max.session.timeout.ms 60000
-    group.consumer.max.size 2147483647
-    group.consumer.migration.policy bidirectional
-    group.consumer.min.heartbeat.interval.ms 5000
-    group.consumer.min.session.timeout.ms 45000
-    group.consumer.session.timeout.ms 45000
-    group.coordinator.rebalance.protocols classic,consumer,streams
-    group.initial.rebalance.delay.ms 3000
-    group.max.session.timeout.ms 1800000
-    group.max.size 2147483647
-    group.min.session.timeout.ms 6000
     initial.broker.registration.timeout.ms 60000
     inter.broker.listener.name -
     leader.imbalance.check.interval.seconds 300
@@ -141,6 +140,8 @@ let kafkaBrokerDefaults = kafkaDefaults(
     log.flush.start.offset.checkpoint.interval.ms 60000
     log.index.interval.bytes 4096
     log.index.size.max.bytes 10485760
+    log.local.retention.bytes -2
+    log.local.retention.ms -2
     log.message.timestamp.after.max.ms 3600000
     log.message.timestamp.before.max.ms 9223372036854775807
     log.message.timestamp.type CreateTime
@@ -190,6 +191,14 @@ let kafkaBrokerDefaults = kafkaDefaults(
     queued.max.requests 500
     quota.window.num 11
     quota.window.size.seconds 1
+    remote.list.offsets.request.timeout.ms 30000
+    remote.log.manager.copier.thread.pool.size 10
+    remote.log.manager.copy.max.bytes.per.second 9223372036854775807
+    remote.log.manager.expiration.thread.pool.size 10
+    remote.log.manager.fetch.max.bytes.per.second 9223372036854775807
+    remote.log.manager.task.interval.ms 30000
+    remote.log.reader.threads 10
+    remote.log.storage.system.enable false
     replica.alter.log.dirs.io.max.bytes.per.second 9223372036854775807
     replica.fetch.backoff.ms 1000
     replica.fetch.max.bytes 1048576
@@ -216,6 +225,12 @@ let kafkaBrokerDefaults = kafkaDefaults(
     sasl.oauthbearer.token.endpoint.url -
     sasl.server.max.receive.size 524288
     security.inter.broker.protocol PLAINTEXT
+    share.coordinator.snapshot.update.records.per.snapshot 500
+    share.coordinator.state.topic.min.isr 2
+    share.coordinator.state.topic.num.partitions 50
+    share.coordinator.state.topic.replication.factor 3
+    share.coordinator.state.topic.segment.bytes 104857600
+    share.coordinator.write.timeout.ms 5000
     socket.listen.backlog.size 50
     socket.receive.buffer.bytes 102400
     socket.request.max.bytes 104857600

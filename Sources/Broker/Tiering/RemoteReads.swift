@@ -105,7 +105,8 @@ final class RemoteReads {
             }
             return Records(
                 slice: LogSlice(
-                    chunk.file, positions, offsets: chunk.table.firstOffset(ofBatchWith: offset)..<nextOffset),
+                    chunk.file, positions,
+                    offsets: chunk.table.firstOffset(ofBatchWith: offset)..<nextOffset),
                 abortedTransactions: index.abortedTransactions(from: offset, upTo: nextOffset))
         }
         if replica is FollowerReplica, manifest.endOffset < source.end { throw .notLeader(source.partition) }

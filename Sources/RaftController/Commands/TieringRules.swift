@@ -55,7 +55,8 @@ public enum TieringRules {
             throw CommandRefusal(.invalidConfig, "\(restoreKey) can only be set when a topic is created")
         }
         guard isTiered(old), !isTiered(new) else { return [] }
-        guard isTrue(new["remote.log.delete.on.disable"]) else {
+        let remoteDeleteOnDisable = isTrue(new["remote.log.delete.on.disable"])
+        guard remoteDeleteOnDisable else {
             throw CommandRefusal(
                 .invalidConfig,
                 "switching remote.storage.enable off deletes the uploaded records; confirm that with "
