@@ -105,6 +105,7 @@ import Testing
             }
         }
         try partition.elect(segments: [4])
+        try partition.log.syncNow()
         partition.disk.flipBits(of: partition.log.path + "/00000000000000000000.log", at: 250, mask: [1])
         #expect(throws: ObjectStoreError.self) { try partition.run() }
         #expect(partition.ranges == [0..<4])

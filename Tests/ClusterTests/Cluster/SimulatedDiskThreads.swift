@@ -1,6 +1,7 @@
 import LogStorage
 import SimulationKit
 import SystemIO
+import Transport
 
 @testable import Broker
 
@@ -17,12 +18,13 @@ final class SimulatedDiskThreads: @unchecked Sendable {
     }
 
     /// A job of file work and its continuation are two events.
-    var forFileWork: FileWorker.Submit {
+    func forFileWork(continuingOn lane: Lane) -> FileWorker.Submit {
         { [self] _, work, then in
             run(onDiskFor: 0...3_000_000) { [self] in
                 work()
                 guard let simulation = process?.simulation else { return }
-                run(after: simulation.random.next() % 1_000_000, then)
+                nonisolated(unsafe) let then = then
+                run(after: simulation.random.next() % 1_000_000) { lane.perform { then() } }
             }
         }
     }

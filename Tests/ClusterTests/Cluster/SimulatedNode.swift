@@ -75,7 +75,11 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             throw LogStoreError.allOffline(reason: "one is left out")
         }
         memoryPressure = SimulatedMemoryPressure(server.disk, process, assembly.lanes)
-        for lane in assembly.lanes.all { lane.core.logs.fileWorker.submit = threads.forFileWork }
+        for lane in assembly.lanes.all {
+            // Evictions wake fetches, which only the log's own lane may do.
+            let home = simulation.tiering == nil ? process.lane : lane.core.lane
+            lane.core.logs.fileWorker.submit = threads.forFileWork(continuingOn: home)
+        }
         cleaning = SimulatedCleaning(
             BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
         cleaning.hasOutcome = { [unowned assembly] index in assembly.compact(onLane: index) }

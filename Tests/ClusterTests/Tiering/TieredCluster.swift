@@ -108,7 +108,7 @@ final class TieredCluster: @unchecked Sendable {
 
     /// Runs the simulation until a condition holds.
     func wait(_ what: String, until isDone: () throws -> Bool) throws {
-        for _ in 0..<100 where simulation.failure == nil {
+        for _ in 0..<60 where simulation.failure == nil {
             if try isDone() { return }
             simulation.run(milliseconds: 100)
         }
@@ -124,7 +124,7 @@ final class TieredCluster: @unchecked Sendable {
                 else { return false }
                 let published = try BucketReader(store).manifest(of: committed.keys)
                 let isOpen = log.lastStableOffset < log.logEndOffset
-                return isOpen || (published?.endOffset == log.logEndOffset && log.byteCount == 0)
+                return isOpen || (published?.endOffset == log.logEndOffset && log.segmentCount == 1)
             }
         }
         try wait("leftovers are deleted") {

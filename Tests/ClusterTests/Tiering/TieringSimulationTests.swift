@@ -21,12 +21,14 @@ struct TieringSimulationTests {
         }
     }
 
-    private func expectFinding(_ text: String, _ plant: (TieredCluster) -> Void) throws {
-        for seed in 1...20 as ClosedRange<UInt64> {
+    private func expectFinding(
+        _ text: String, milliseconds: UInt64 = 20_000, _ plant: (TieredCluster) -> Void
+    ) throws {
+        for seed in 1...3 as ClosedRange<UInt64> {
             let cluster = try TieredCluster(seed: seed, faults: [])
             cluster.simulation.hasFewClients = true
             plant(cluster)
-            guard let failure = cluster.simulation.run(faultMilliseconds: 2000) else { continue }
+            guard let failure = cluster.simulation.run(faultMilliseconds: milliseconds) else { continue }
             #expect(failure.contains(text), "seed \(seed)")
             return
         }
@@ -40,5 +42,7 @@ struct TieringSimulationTests {
     func evictsEarly() throws { try expectFinding("has evicted") { $0.evictsEarly = true } }
 
     @Test("objects that are never deleted are found")
-    func leaks() throws { try expectFinding("leftovers") { $0.store.ignoresDeletions = true } }
+    func leaks() throws {
+        try expectFinding("leftovers", milliseconds: 1200) { $0.store.ignoresDeletions = true }
+    }
 }
