@@ -20,6 +20,8 @@ final class TieredCluster: @unchecked Sendable {
     var epilogue: (TieredCluster) throws -> Void = { _ in }
     /// A planted bug: leaders evict what is not uploaded.
     var evictsEarly = false
+    /// The uploads that were committed while faults happened.
+    private(set) var uploadCount = 0
     private var logs: [CommittedLog?] = []
     private var checked: (image: RemoteLogsImage, changeCount: Int)?
 
@@ -69,7 +71,7 @@ final class TieredCluster: @unchecked Sendable {
             guard let process, !process.isOver else { return }
             process.run(body)
             guard planner.has(.kill), purpose != .reads,
-                simulation.random.chance(1, in: purpose == .uploads ? 20 : 200)
+                simulation.random.chance(1, in: purpose == .uploads ? 50 : 400)
             else { return }
             let server = simulation.servers[Int(process.id) - 1]
             simulation.schedule(after: planner.draw(milliseconds: 4)) { [self] in
@@ -86,6 +88,7 @@ final class TieredCluster: @unchecked Sendable {
         if checked?.changeCount != store.changeCount || checked?.image != image.remoteLogs {
             checked = (image.remoteLogs, store.changeCount)
             logs = Self.partitions.map { CommittedLog($0, image) }
+            if !simulation.isCalm { uploadCount = logs.compactMap { $0?.manifest.endIndex }.reduce(0, +) }
             if let key = committedKeys.first(where: { store.objects[$0] == nil }) {
                 simulation.fail("\(key) is committed, and not in the bucket")
             }

@@ -13,19 +13,31 @@ struct TieringSimulationTests {
     @Test("nor with all faults of the cluster")
     func allFaults() throws { try run(nil) }
 
+    /// It uploads all the time, so that faults meet each step.
+    private func busyCluster(seed: UInt64, faults: [ClusterFault]?) throws -> TieredCluster {
+        let cluster = try TieredCluster(seed: seed, faults: faults)
+        cluster.simulation.settingChanges["dmq.remote.upload.interval.ms"] = "40"
+        cluster.simulation.settingChanges["remote.log.manager.task.interval.ms"] = "20"
+        return cluster
+    }
+
     private func run(_ faults: [ClusterFault]?) throws {
-        for seed in Seeds.range(debug: 1, release: 3) {
-            if let failure = try TieredCluster(seed: seed, faults: faults).run(milliseconds: 3000) {
-                Issue.record("\(failure)")
-            }
+        let seeds = Seeds.range(debug: 1, release: 3)
+        var uploadCount = 0
+        for seed in seeds {
+            let cluster = try busyCluster(seed: seed, faults: faults)
+            if let failure = cluster.run(milliseconds: 4000) { Issue.record("\(failure)") }
+            uploadCount += cluster.uploadCount
         }
+        // In some runs no node stays up for long.
+        if seeds.count > 2 { #expect(uploadCount > 0) }
     }
 
     private func expectFinding(
         _ text: String, milliseconds: UInt64 = 20_000, _ plant: (TieredCluster) -> Void
     ) throws {
         for seed in 1...3 as ClosedRange<UInt64> {
-            let cluster = try TieredCluster(seed: seed, faults: [])
+            let cluster = try busyCluster(seed: seed, faults: [])
             cluster.simulation.hasFewClients = true
             plant(cluster)
             guard let failure = cluster.simulation.run(faultMilliseconds: milliseconds) else { continue }
