@@ -64,11 +64,11 @@ struct dmq_curl {
     char *authorities;
 };
 
-// A variable outside of a function would be missing in what Swift compiles.
-static inline struct dmq_curl *dmq_curl(void) {
-    static struct dmq_curl functions;
-    return &functions;
-}
+// Weak, because each Swift file that inlines a caller gets a copy, and the linker must merge them. Swift
+// emits a variable of a header only if it has an initializer.
+__attribute__((weak)) struct dmq_curl dmq_curl_functions = {0};
+
+static inline struct dmq_curl *dmq_curl(void) { return &dmq_curl_functions; }
 
 // The libcurl of dmq's archive is Debian's, and other systems have their authorities in other places. It is
 // recognized by the file of authorities beside it, which is for systems that have none.

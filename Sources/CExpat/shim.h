@@ -19,11 +19,11 @@ struct dmq_expat {
     void (*end)(void *parser);
 };
 
-// A variable outside of a function would be missing in what Swift compiles.
-static inline struct dmq_expat *dmq_expat(void) {
-    static struct dmq_expat functions;
-    return &functions;
-}
+// Weak, because each Swift file that inlines a caller gets a copy, and the linker must merge them. Swift
+// emits a variable of a header only if it has an initializer.
+__attribute__((weak)) struct dmq_expat dmq_expat_functions = {0};
+
+static inline struct dmq_expat *dmq_expat(void) { return &dmq_expat_functions; }
 
 // To be called once before anything else; 0 if there is no libexpat.
 static inline int dmq_xml_begin(void) {
