@@ -4,6 +4,7 @@ import pytest
 
 
 @pytest.mark.seconds(10)
+@pytest.mark.usefixtures("mock_store")
 def test_the_commands_of_the_operations_manual_work(system):
     system.scenario("manual.py")
 

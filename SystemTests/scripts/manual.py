@@ -164,6 +164,9 @@ def adapted(block):
     for path, other in {"/var/lib/dmq": "$machine/data", "/etc/dmq": "$machine/etc", "/disk2": "$PWD/disk2"}.items():
         block = block.replace(path, other)
     block = block.replace("/var/lib/kafka/data", "kafka").replace("/backup/", "backup-")
+    if "s3://" in block:
+        assert os.environ.get("AWS_ENDPOINT_URL", "").startswith("http://127.0.0.1:"), "needs a store on loopback"
+        block = "dmq topic delete events -b new1:9092\n" + block.replace("s3://backups/", "s3://bucket/")
     for host, number in {"localhost": 0, "kafka1": 0, "new1": 1}.items():
         block = block.replace(f"{host}:9092", f"127.0.0.1:PORT{number}")
     # Machines, and the nodes of dmq up, differ by their ports here.
