@@ -306,3 +306,12 @@ def test_the_benchmark_gets_each_record_once(system, options, row_count):
     command = [system.dmq.with_name("dmq-bench"), "queue", "--json", "--directory", system.folder, *settings]
     done = system.run(*command, "--records", 5000, "--scenario", *options.split())
     assert (done.status, done.output.count('"what"')) == (0, row_count)
+
+
+def test_rest_workers_get_the_first_records_of_an_added_partition(queue):
+    queue.create().write("a")
+    assert queue.acknowledge(accept=queue.receive()) == {}
+    queue.dmq("config set --group workers share.auto.offset.reset=latest")
+    queue.dmq("topic alter jobs --partitions 2")
+    queue.write("b", partition=1)
+    assert values(queue.receive()) == "b"

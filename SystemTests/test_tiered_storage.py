@@ -10,7 +10,7 @@ import time
 import kafka
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import AdminClient, OffsetSpec
 
 from harness import ROOT, Broker
 from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
@@ -348,3 +348,82 @@ def test_a_broker_stops_while_an_upload_hangs(system, mock_store):
     cluster.write(1)
     eventually(lambda: any("/segments/" in one.path for one in mock_store.requests))
     assert cluster.brokers[0].stop() == 0
+
+
+@pytest.mark.release
+def test_a_download_limit_holds_reads_back_until_it_is_lifted(system):
+    limit = "remote.log.manager.fetch.max.bytes.per.second"
+    cluster = Cluster(system, settings={limit: 1000})
+    cluster.create()
+    written = cluster.write(900)
+    cluster.await_eviction()
+    with cluster.consumer() as consumer:
+        consumer.assign(offsets([0]))
+        assert len(consumer.consume(900, 5)) < 450
+    cluster.dmq("config", "set", "--broker", "all", f"{limit}=1000000000")
+    assert cluster.read(0) == written
+
+
+@pytest.mark.release
+def test_a_search_by_time_ends_while_the_store_hangs(system, mock_store):
+    limits = {"dmq.remote.storage.timeout.ms": "10m", "remote.list.offsets.request.timeout.ms": 300}
+    cluster = Cluster(system, settings=limits)
+    cluster.create()
+    moment = cluster.write(10)[5][2]
+    cluster.await_eviction()
+    mock_store.intercept = lambda one: "/segments/" in one.path and Response(headers={"Content-Length": "1"})
+    search = {TopicPartition("events", 0): OffsetSpec.for_timestamp(moment)}
+    (answer,) = cluster.admin.list_offsets(search, request_timeout=TIMEOUT_SECONDS).values()
+    assert answer.exception().args[0].name() == "REQUEST_TIMED_OUT"
+
+
+@pytest.mark.release
+def test_consumers_and_queues_pass_the_gaps_of_a_topic_that_was_compacted(system):
+    cluster = Cluster(system, settings={"log.cleaner.backoff.ms": 100})
+    settings = ["cleanup.policy=compact", "segment.ms=1", "min.cleanable.dirty.ratio=0"]
+    cluster.dmq("topic", "create", "events", *[word for one in settings for word in ("-c", one)])
+    for count in (300, 200, 100, 1):
+        cluster.write(count)
+    eventually(lambda: len(cluster.read(0)) < 350)
+    tiered = ["cleanup.policy=delete", "remote.storage.enable=true", "local.retention.ms=1"]
+    cluster.dmq("config", "set", "--topic", "events", *tiered)
+    cluster.await_eviction()
+    kept = cluster.read(0)
+    assert {int(one[3]) for one in kept} == set(range(300))
+    assert cluster.read(350) == [one for one in kept if one[1] >= 350]
+    cluster.dmq("config", "set", "--group", "workers", "share.auto.offset.reset=earliest")
+    shared = cluster.dmq("consume", "events", "--share", "workers", "-n", len(kept), "--format", "%o\n")
+    assert sorted(map(int, shared.split())) == [one[1] for one in kept]
+
+
+@pytest.mark.release
+def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_store):
+    cluster = Cluster(system)
+    cluster.create()
+    cluster.write(10)
+    await_manifests(system, cluster.await_eviction())
+    objects = dict(mock_store.objects)
+    mock_store.objects.clear()
+    tail = cluster.write(10)
+    eventually(lambda: "object store fails" in cluster.dmq("cluster", "health", status=None))
+    mock_store.objects.clear()
+    assert cluster.read(10) == tail
+    mock_store.objects.update(objects)
+    cluster.await_eviction()
+    assert len(cluster.read(0)) == 20
+
+
+@pytest.mark.release
+def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(system):
+    old = Cluster(system)
+    old.create()
+    written = old.write(10)
+    await_manifests(system, old.await_eviction())
+    new = Cluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
+    new.dmq("restore", URL)
+    written += new.write(5)
+    new.await_eviction()
+    tail = old.write(10)
+    eventually(lambda: "another cluster has restored" in old.dmq("cluster", "health", status=None))
+    assert Rest(old.address).get("storage/usage/events/tiers")["tiers"][0]["localStartOffset"] == 10
+    assert (old.read(10), new.read(0)) == (tail, written)
