@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@testable import DMQClient
+@_spi(Commands) @testable import DMQClient
 
 /// The Swift client with three `dmq server` processes.
 @Suite("The Swift client while brokers fail", .timeLimit(.minutes(3)))

@@ -1,7 +1,7 @@
 import EmbeddedBroker
 import Testing
 
-@testable import DMQClient
+@_spi(Commands) @testable import DMQClient
 
 @Suite("Sessions, leases and keys", .timeLimit(.minutes(3)))
 struct CoordinationTests {

@@ -1,7 +1,7 @@
 import EmbeddedBroker
 import Testing
 
-@testable import DMQClient
+@_spi(Commands) @testable import DMQClient
 
 @Suite("Time of an embedded broker", .timeLimit(.minutes(3)))
 struct EmbeddedBrokerTests {

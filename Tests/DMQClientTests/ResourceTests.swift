@@ -1,7 +1,7 @@
 import SystemIO
 import Testing
 
-@testable import DMQClient
+@_spi(Commands) @testable import DMQClient
 
 @Suite("Cancellation and bounded memory", .timeLimit(.minutes(3)))
 struct ResourceTests {
