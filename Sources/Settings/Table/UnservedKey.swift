@@ -200,9 +200,19 @@ public struct UnservedKey: Sendable {
         UnservedKey("quota.consumer.default", .refused, "set the quota of all clients instead"),
     ]
 
+    private static let builtIn = "tiered storage is built in; see dmq.remote.storage.url"
     private static let untuned = "share groups need no such tuning"
     private static let elsewhere = [
-        UnservedKey("remote.*", .ignored, "tiered storage is built in; see dmq.remote.storage.url"),
+        UnservedKey("remote.log.storage.manager.*", .ignored, builtIn),
+        UnservedKey("remote.log.metadata.*", .ignored, builtIn),
+        UnservedKey("remote.log.index.file.*", .ignored, builtIn),
+        UnservedKey("remote.log.manager.thread.pool.size", .ignored, builtIn),
+        UnservedKey("remote.log.manager.follower.thread.pool.size", .ignored, builtIn),
+        UnservedKey("remote.log.manager.task.retry.*", .ignored, builtIn),
+        UnservedKey("remote.log.manager.copy.quota.*", .ignored, builtIn),
+        UnservedKey("remote.log.manager.fetch.quota.*", .ignored, builtIn),
+        UnservedKey("remote.log.reader.max.pending.tasks", .ignored, builtIn),
+        UnservedKey("remote.fetch.max.wait.ms", .ignored, builtIn),
         UnservedKey("group.share.assignors", .ignored, untuned),
         UnservedKey("group.share.assignor.offload.enable", .ignored, untuned),
         UnservedKey("group.share.assignment.interval.ms", .ignored, untuned),
