@@ -79,6 +79,25 @@ struct DynamicSettingTests {
         "follower.replication.throttled.replicas", "dmq.balancer.exclude",
     ]
 
+    /// Of brokers, and of topics for the last two. They show only on a node with a store.
+    private static let ofTiering = [
+        "remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.fetch.max.bytes.per.second",
+        "dmq.remote.cache.bytes", "log.local.retention.ms", "log.local.retention.bytes", "local.retention.ms",
+        "local.retention.bytes",
+    ]
+
+    /// These show only when records are uploaded or rejected: see the tests of tiered storage and queues.
+    private static let withTraffic = [
+        "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
+        "remote.list.offsets.request.timeout.ms", "dmq.remote.upload.interval.ms",
+        "dmq.remote.restore.folder", "errors.deadletterqueue.group.enable",
+        "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
+    ]
+
+    private func onPlainNode(_ settings: [SettingDescriptor]) -> [SettingDescriptor] {
+        settings.filter { !Self.ofTiering.contains($0.name) && !Self.withTraffic.contains($0.name) }
+    }
+
     private static let partition = TopicPartition(topic: "events", partition: 0)
 
     /// What the parts of a node work with.
@@ -96,6 +115,11 @@ struct DynamicSettingTests {
             }
             let throttles = core.replicas.throttles
             lines.append("replication \(throttles.leader.rate ?? -1) \(throttles.follower.rate ?? -1)")
+            if let storage = lane.siblings.remoteStorage {
+                lines.append(
+                    "tiers \(storage.uploadThrottle.rate ?? -1) \(storage.cache.throttle.rate ?? -1)")
+                lines.append("cache \(storage.cache.chunks.withLock { $0.capacity })")
+            }
             if lane.index == 0 {
                 let limits = settings.limits.settings
                 lines.append(
@@ -154,7 +178,7 @@ struct DynamicSettingTests {
         try client.metadata(["events"])
         node.node.lanes.first.core.logger.threshold.level = .info
         var values = Self.ofBrokers
-        for setting in SettingTable.topicSettings {
+        for setting in onPlainNode(SettingTable.topicSettings) {
             guard let first = setting.synonyms.first else { continue }
             var own = try #require(Self.ofTopics[setting.name], "\(setting.name) is not tested")
             own.context = Dictionary(
@@ -163,7 +187,7 @@ struct DynamicSettingTests {
                 })
             values[first.name] = own
         }
-        let dynamic = SettingTable.brokerSettings.filter { $0.updateMode != .readOnly }
+        let dynamic = onPlainNode(SettingTable.brokerSettings).filter { $0.updateMode != .readOnly }
         #expect(Set(dynamic.map(\.name)) == Set(values.keys))
         let own = "\(node.node.configuration.nodeID)"
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
@@ -195,7 +219,7 @@ struct DynamicSettingTests {
         let node = try TestNode([("dmq.new.cluster.features", "kafka-3.9")])
         let client = try node.client()
         try client.metadata(["events"])
-        for setting in SettingTable.topicSettings where !Self.elsewhere.contains(setting.name) {
+        for setting in onPlainNode(SettingTable.topicSettings) where !Self.elsewhere.contains(setting.name) {
             let value = try #require(Self.ofTopics[setting.name], "\(setting.name) is not tested")
             let context = value.context.mapValues { Optional($0) }
             try set(client, .topic, "events", context)
@@ -205,6 +229,24 @@ struct DynamicSettingTests {
             try set(client, .topic, "events", [setting.name: nil])
             #expect(try state(node) == before, "\(setting.name) taken back")
             try set(client, .topic, "events", removing(context))
+        }
+    }
+
+    @Test("So do the limits of tiered storage")
+    func tiering() throws {
+        let bucket = try TemporaryDirectory()
+        let node = try TestNode([("dmq.remote.storage.url", "file://\(bucket.path)")])
+        defer { withExtendedLifetime(bucket) { node.stop() } }
+        let client = try node.client()
+        try client.metadata(["events"])
+        try set(client, .topic, "events", ["remote.storage.enable": "true"])
+        for name in Self.ofTiering {
+            let isOfTopic = name.hasPrefix("local.")
+            for value in ["7654321", nil] {
+                try set(client, isOfTopic ? .topic : .broker, isOfTopic ? "events" : "", [name: value])
+                let isInUse = try state(node).joined().contains("7654321")
+                #expect(isInUse == (value != nil), "\(name)")
+            }
         }
     }
 
