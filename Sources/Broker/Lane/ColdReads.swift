@@ -68,6 +68,9 @@ final class ColdReads: @unchecked Sendable {
     /// For reads that must not wait for the disk.
     var access: DiskAccess { .memoryOnly(now: lane.now, trustNanoseconds: reader.trustNanoseconds) }
 
+    /// Until this time of the lane, the pages that a read finds now count as cached.
+    var trustEnd: UInt64 { lane.now &+ reader.trustNanoseconds }
+
     /// Cancels the loads that are left: the node stops.
     func end() {
         hasEnded.store(true, ordering: .relaxed)

@@ -175,12 +175,24 @@ extension LedQueue {
             byteCount: byteCount)
         _ = fetch.hold()
         fetch.note(id) { ($0.records, $0.regions) = (delivery.records.all, regions) }
-        afterWrite { [self] refusal in
-            if refusal != nil || !state.confirm(delivery, now) {
+        let complete = { [self] (maySend: Bool) in
+            if !maySend || !state.confirm(delivery, now) {
                 state.cancel(delivery, now)
                 fetch.note(id) { ($0.records, $0.regions) = ([], []) }
             }
             fetch.endHold()
+        }
+        // After a long write the pages may be evicted, and sendfile would block the lane.
+        let cachedUntil = core.coldReads.trustEnd
+        afterWrite { [self] refusal in
+            if refusal != nil || core.lane.now <= cachedUntil { return complete(refusal == nil) }
+            let reload = { (log: QueueLog) throws(LogError) in
+                try log.load(delivery.records.all.map(\.offsets))
+            }
+            withLog(reload) { [self] result in
+                complete((try? result.get()) != nil && self.state === state)
+                advanceSoon()
+            }
         }
     }
 }

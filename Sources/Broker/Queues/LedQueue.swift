@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterMetadata
 internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
@@ -38,6 +39,8 @@ final class LedQueue: FetchWaiter {
 
     /// Stays valid when the partition's epoch grows under the same leader.
     private let leaderEpoch: LeaderEpoch
+    /// The partition's epoch at the last change of roles.
+    private var latestEpoch: LeaderEpoch
     private var stateEpoch: Int32 = 0
     /// Non-nil while the state is read.
     private var loadWaiters: [() -> Void]?
@@ -55,6 +58,7 @@ final class LedQueue: FetchWaiter {
         self.service = service
         partition = leader.partition
         leaderEpoch = leader.leaderEpoch
+        latestEpoch = leader.leaderEpoch
         core = service.broker.core
         settings = QueueSettings(group: key.group, core)
         noteUse()
@@ -73,6 +77,16 @@ final class LedQueue: FetchWaiter {
 
     /// Whether it is in memory only for its figures, and may make room for another.
     var isSpare: Bool { line.isEmpty && writeWaiters.current == nil && state?.isAtRest != false }
+
+    /// Notes a change of roles. A leader that steps down keeps its locks: it may go on in the same epoch, in
+    /// which members still hold the records.
+    func outlasts(_ change: RoleChange) -> Bool {
+        guard change.previous == .leader, change.current == .leader,
+            let image = core.metadata.topics[key.partition.topic, key.partition.index]
+        else { return false }
+        defer { latestEpoch = image.leaderEpoch }
+        return change.coordinators == .confirm || image.leaderEpoch == latestEpoch
+    }
 
     func updateSettings() {
         settings = QueueSettings(group: key.group, core)

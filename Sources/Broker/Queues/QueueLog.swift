@@ -74,6 +74,17 @@ struct QueueLog {
         return (try batches(in: slice), aborted)
     }
 
+    /// Makes sure that the local batches with these ascending offsets are in memory.
+    func load(_ runs: [Range<Int64>]) throws(LogError) {
+        var next = log.logStartOffset.rawValue
+        for run in runs {
+            next = max(next, run.lowerBound)
+            while next < run.upperBound, let slice = try find(next, 1)?.slice {
+                next = max(next + 1, slice.nextOffset.rawValue)
+            }
+        }
+    }
+
     /// The timestamp of the batch with `offset`. During a download, that of the first local batch.
     func timestamp(at offset: Int64) throws(LogError) -> Timestamp {
         for start in [startOffset, log.logStartOffset.rawValue] {

@@ -131,8 +131,8 @@ final class QueueService: LaneService, @unchecked Sendable {
     }
 
     func roleChanged(_ change: RoleChange) {
-        guard change.coordinators != .confirm, let ended = queues[change.partition] else { return }
-        for queue in ended.values { remove(queue) }
+        guard let led = queues[change.partition] else { return }
+        for queue in led.values where !queue.outlasts(change) { remove(queue) }
     }
 
     /// Locks exist only in this lane's memory.

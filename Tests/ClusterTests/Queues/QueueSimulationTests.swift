@@ -101,6 +101,9 @@ struct QueueSimulationTests {
             [.kill, .losePower, .pause, .bridge, .moveLeader, .moveLane])
     }
 
+    @Test("records whose pages are evicted during a slow write of the state are loaded before they are sent")
+    func slowWrites() throws { try run(18..<20, nil) }
+
     @Test("a planted bug is found", arguments: PlantedQueueBug.allCases)
     func planted(_ bug: PlantedQueueBug) throws {
         var failures: [String] = []
