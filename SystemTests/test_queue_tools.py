@@ -298,7 +298,8 @@ def test_workers_read_all_leaders_and_outlast_one(system):
     [
         ("throughput", 3),
         ("members --members 3 --work 1ms", 3),
-        pytest.param("delayed --delay 5s", 2, marks=pytest.mark.release),
+        # Long enough for idle threads to end, which must not end the broker.
+        pytest.param("delayed --delay 12s", 2, marks=pytest.mark.release),
     ],
 )
 def test_the_benchmark_gets_each_record_once(system, options, row_count):

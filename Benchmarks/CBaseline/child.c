@@ -3,6 +3,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,17 +36,52 @@ static _Noreturn void become(char *const list[], int output, pid_t parent) {
     _exit(127);
 }
 
+struct launch {
+    char *const *list;
+    int output;
+    pid_t pid;
+    int error;
+    sem_t forked;
+};
+
+static void *fork_and_wait(void *argument) {
+    struct launch *launch = argument;
+    pid_t parent = getpid(), pid = fork();
+    if (pid == 0) become(launch->list, launch->output, parent);
+    launch->pid = pid;
+    launch->error = errno;
+    sem_post(&launch->forked);
+    siginfo_t status;
+    while (pid > 0 && waitid(P_PID, (id_t)pid, &status, WEXITED | WNOWAIT) < 0 && errno == EINTR) {}
+    return NULL;
+}
+
+/// Forks on a thread that lasts as long as the child: PR_SET_PDEATHSIG acts when that thread ends, and those
+/// of Swift's tasks end when they are idle.
+static pid_t launch_child(char *const list[], int output) {
+    struct launch launch = {.list = list, .output = output, .pid = -1};
+    pthread_t thread;
+    sem_init(&launch.forked, 0, 0);
+    int error = pthread_create(&thread, NULL, fork_and_wait, &launch);
+    if (error == 0) {
+        pthread_detach(thread);
+        while (sem_wait(&launch.forked) < 0 && errno == EINTR) {}
+        error = launch.error;
+    }
+    sem_destroy(&launch.forked);
+    errno = error;
+    return launch.pid;
+}
+
 dmq_child *dmq_child_start(const char *arguments) {
     dmq_child *child = calloc(1, sizeof *child);
     char *text = strdup(arguments), *rest = text, *list[argumentLimit + 1];
     int count = 0, ends[2] = {-1, -1};
-    pid_t parent = getpid();
     while (rest && count < argumentLimit) list[count++] = strsep(&rest, "\n");
     list[count] = NULL;
     if (child && text && pipe2(ends, O_CLOEXEC) == 0) {
         child->output = ends[0];
-        child->pid = fork();
-        if (child->pid == 0) become(list, ends[1], parent);
+        child->pid = launch_child(list, ends[1]);
         if (child->pid > 0) {
             close(ends[1]);
             free(text);
