@@ -199,6 +199,9 @@ let package = Package(
         // Level 4: groups, committed offsets and transactions.
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
+        // Level 4: the decisions of mirrors, as pure functions.
+        library("Mirror", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+
         // Level 5: the node.
         library(
             "Broker",
@@ -208,7 +211,7 @@ let package = Package(
                 "LogStorage", "Settings", "KafkaProtocol",
                 "Transport",
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-                "ClusterRules", "Balancing", "Queues",
+                "ClusterRules", "Balancing", "Mirror", "Queues",
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.

@@ -85,6 +85,9 @@ let moduleRules: [ModuleRule] = [
     ModuleRule(
         "RemoteLog", level: 4,
         ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+    ModuleRule(
+        "Mirror", level: 4,
+        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -105,7 +108,7 @@ let moduleRules: [ModuleRule] = [
             "LogStorage", "Settings", "KafkaProtocol",
             "Transport",
             "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
-            "ClusterRules", "Balancing", "Queues",
+            "ClusterRules", "Balancing", "Mirror", "Queues",
         ], system: ["Synchronization"]),
     ModuleRule(
         "AdminHTTP", level: 6,

@@ -40,6 +40,7 @@ extension DescribeClusterResponse: ExplainedResponse {}
 extension DescribeQuorumResponse: ExplainedResponse {}
 extension DescribeUserScramCredentialsResponse: ExplainedResponse {}
 extension ListPartitionReassignmentsResponse: ExplainedResponse {}
+extension ManageMirrorResponse: ExplainedResponse {}
 extension RemoveRaftVoterResponse: ExplainedResponse {}
 extension ShareGroupHeartbeatResponse: ExplainedResponse {}
 extension UnregisterBrokerResponse: ExplainedResponse {}

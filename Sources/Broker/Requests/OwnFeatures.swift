@@ -8,6 +8,7 @@ enum OwnFeatures {
         switch api {
         case .balance: "the balancer"
         case .commitRemoteLog: "tiered storage"
+        case .manageMirror, .updateMirror: "mirrors"
         case .shareGroupHeartbeat, .shareFetch, .shareAcknowledge, .alterShareGroupOffsets: "share groups"
         default: nil
         }

@@ -98,6 +98,9 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case balance = 201
     case reportLoad = 202
     case commitRemoteLog = 230
+    case manageMirror = 240
+    case updateMirror = 241
+    case mirrorProgress = 242
 }
 
 extension APIKey {
@@ -336,6 +339,18 @@ extension APIKey {
         "",  // 228
         "",  // 229
         "CommitRemoteLog",  // 230 CommitRemoteLog
+        "",  // 231
+        "",  // 232
+        "",  // 233
+        "",  // 234
+        "",  // 235
+        "",  // 236
+        "",  // 237
+        "",  // 238
+        "",  // 239
+        "ManageMirror",  // 240 ManageMirror
+        "UpdateMirror",  // 241 UpdateMirror
+        "MirrorProgress",  // 242 MirrorProgress
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -573,6 +588,18 @@ extension APIKey {
         0...0,  // 228
         0...0,  // 229
         0...0,  // 230 CommitRemoteLog
+        0...0,  // 231
+        0...0,  // 232
+        0...0,  // 233
+        0...0,  // 234
+        0...0,  // 235
+        0...0,  // 236
+        0...0,  // 237
+        0...0,  // 238
+        0...0,  // 239
+        0...0,  // 240 ManageMirror
+        0...0,  // 241 UpdateMirror
+        0...0,  // 242 MirrorProgress
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -810,5 +837,17 @@ extension APIKey {
         Int16.max,  // 228
         Int16.max,  // 229
         0,  // 230 CommitRemoteLog
+        Int16.max,  // 231
+        Int16.max,  // 232
+        Int16.max,  // 233
+        Int16.max,  // 234
+        Int16.max,  // 235
+        Int16.max,  // 236
+        Int16.max,  // 237
+        Int16.max,  // 238
+        Int16.max,  // 239
+        0,  // 240 ManageMirror
+        0,  // 241 UpdateMirror
+        0,  // 242 MirrorProgress
     ]
 }

@@ -99,6 +99,9 @@ public enum MessageCatalog {
         BalanceRequest.self,
         ReportLoadRequest.self,
         CommitRemoteLogRequest.self,
+        ManageMirrorRequest.self,
+        UpdateMirrorRequest.self,
+        MirrorProgressRequest.self,
     ]
 
     /// By API key.
@@ -197,6 +200,9 @@ public enum MessageCatalog {
         BalanceResponse.self,
         ReportLoadResponse.self,
         CommitRemoteLogResponse.self,
+        ManageMirrorResponse.self,
+        UpdateMirrorResponse.self,
+        MirrorProgressResponse.self,
     ]
 
     /// By name.

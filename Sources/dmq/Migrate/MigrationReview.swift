@@ -106,7 +106,7 @@ struct MigrationReview {
         for (name, value) in topic.settings.sorted(by: { $0.key < $1.key }) {
             if name == "remote.storage.enable", value.lowercased() == "true" {
                 add(
-                    .blocker, "dmq cannot read what Kafka's tiered storage has uploaded",
+                    .blocker, "dmq cannot read what Kafka's tiered storage has uploaded; use a mirror",
                     subject)
                 continue
             }

@@ -4,7 +4,7 @@ enum MigrationSteps {
     static func all(_ survey: KafkaSurvey, _ review: MigrationReview) -> [String] {
         var steps: [String] = []
         if review.isBlocked {
-            steps.append("Resolve the blockers and check again. If one must stay, see dmq backup --help.")
+            steps.append("Resolve the blockers and check again. If one must stay, see dmq mirror --help.")
         }
         let nodes = nodeSteps(survey)
         if survey.metadataVersion == nil { return steps }
