@@ -71,8 +71,7 @@ let fuzzerDependencies: [Target.Dependency] = [
     "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
     "RemoteLog",
     "LogStorage", "KafkaProtocol", "ProtocolSchema",
-    "ClusterMetadata", "RaftController", "Security", "SimulationKit",
-    "ObjectStore",
+    "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
 ]
 
 // Tests/FuzzTests holds the fuzzers. Swift Testing runs them briefly with a harness of our own; tools/fuzz
@@ -200,7 +199,12 @@ let package = Package(
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
 
         // Level 4: the decisions of mirrors, as pure functions.
-        library("Mirror", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+        library(
+            "Mirror",
+            [
+                "Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata",
+                "ClusterRules",
+            ]),
 
         // Level 5: the node.
         library(
@@ -215,7 +219,12 @@ let package = Package(
             ]),
 
         // Level 5: what the commands that manage a cluster share, and draining a broker.
-        library("ClusterTools", ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
+        library(
+            "ClusterTools",
+            [
+                "Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient", "KafkaProtocol",
+                "ClusterMetadata", "Mirror",
+            ]),
 
         // Level 6: backup and restore; export of metadata to SQLite.
         library(
@@ -242,7 +251,7 @@ let package = Package(
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
                 "Transport",
                 "Security",
-                "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole",
+                "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole", "Mirror",
             ]),
 
         // Level 6: the generator of KafkaProtocol.
@@ -255,8 +264,7 @@ let package = Package(
                 "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings",
                 "Security", "DMQClient", "Broker",
                 "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
-                "ClusterExport",
-                "ObjectStore",
+                "ClusterExport", "ObjectStore", "KafkaProtocol", "Mirror",
             ]),
         executable("dmq-schema", ["ProtocolSchema"]),
         executable(
@@ -353,7 +361,7 @@ let package = Package(
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
                 "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-                "SimulationKit", "CStableHashing", "SimulationSeeds",
+                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
             ]),
         tests(
             "SimulationTests",

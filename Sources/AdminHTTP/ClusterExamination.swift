@@ -47,6 +47,8 @@ struct ClusterExamination {
                 Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
             }
         }
+        let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
+        facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
         let visible = try call.describable(topics: survey.topics)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }

@@ -11,7 +11,8 @@ enum EndpointTable {
         TierEndpoints.all,
         OverviewEndpoints.all, UsageEndpoints.all, SearchEndpoints.all, LagEndpoints.all,
         GroupOffsetEndpoints.all, SettingEndpoints.all, PlacementEndpoints.all, RejectionEndpoints.all,
-        BalanceEndpoints.all, HistoryEndpoints.all, UserEndpoints.all, AccessControlEndpoints.all,
+        BalanceEndpoints.all, MirrorEndpoints.all, HistoryEndpoints.all, UserEndpoints.all,
+        AccessControlEndpoints.all,
         QuotaEndpoints.all, TransactionEndpoints.all, TopicGroupEndpoints.all, KeyedWriteEndpoints.all,
         LoginEndpoints.all, QueueEndpoints.all,
     ]

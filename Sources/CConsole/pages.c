@@ -57,6 +57,9 @@ static const unsigned char groups_js[] = {
 static const unsigned char brokers_js[] = {
 #embed "Pages/brokers.js"
 };
+static const unsigned char mirrors_js[] = {
+#embed "Pages/mirrors.js"
+};
 static const unsigned char balance_js[] = {
 #embed "Pages/balance.js"
 };
@@ -118,6 +121,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("groups.js", groups_js),
     PAGE("queues.js", queues_js),
     PAGE("brokers.js", brokers_js),
+    PAGE("mirrors.js", mirrors_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
     PAGE("acls.js", acls_js),

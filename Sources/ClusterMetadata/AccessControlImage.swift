@@ -44,6 +44,11 @@ public struct AccessControlImage: Equatable, Sendable {
         records.values.filter(filter.accepts).sorted { $0.order < $1.order }
     }
 
+    /// The entries that a mirror has created, sorted by ID; see `MirrorImage.ruleMark`.
+    public func records(markedWith mark: UInt64) -> [AccessControlEntryRecord] {
+        records.values.filter { $0.id.high == mark }.sorted { $0.id < $1.id }
+    }
+
     /// Appends the records that recreate these ACLs, sorted by ID, for a snapshot.
     func appendRecords(to all: inout [MetadataRecord]) {
         all += records.values.sorted { $0.id < $1.id }.map { .accessControlEntry($0) }

@@ -33,6 +33,10 @@ extension MetadataDelta {
         changesProducerIDs = before.nextProducerID != after.nextProducerID
         changesCredentials = before.credentials != after.credentials
         changesAccessControl = before.accessControl != after.accessControl
+        changesMirrors = before.mirrors != after.mirrors
+        for (id, state) in after.mirrors.topics where before.mirrors.topics[id] != state {
+            if let topic = after.topics[id] { noteConfiguration(.topic(topic.name)) }
+        }
         changesBalancer = before.balancer != after.balancer
         coordination = CoordinationDelta(from: before.coordination, to: after.coordination)
     }

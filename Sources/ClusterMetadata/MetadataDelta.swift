@@ -30,6 +30,8 @@ public struct MetadataDelta: Equatable, Sendable {
     public internal(set) var changesProducerIDs = false
     public internal(set) var changesCredentials = false
     public internal(set) var changesAccessControl = false
+    /// A topic whose stage has changed is in `configurations` too.
+    public internal(set) var changesMirrors = false
     public internal(set) var changesBalancer = false
     public internal(set) var coordination = CoordinationDelta()
 

@@ -52,6 +52,7 @@ public struct MetadataImage: Equatable, Sendable {
     public private(set) var remoteLogs = RemoteLogsImage()
     /// The sessions, leases and keys of the coordination service for applications.
     public private(set) var coordination = CoordinationImage()
+    public private(set) var mirrors = MirrorsImage()
     public private(set) var balancer = BalancerImage()
     /// The level of each enabled feature, including `metadata.version`.
     public private(set) var features: [String: Int16] = [:]
@@ -98,6 +99,11 @@ public struct MetadataImage: Equatable, Sendable {
             if let id = remoteLogs.apply(record) { delta.remoteLogs.insert(id) }
         case .configuration(let record) where record.resourceType == CoordinationRecord.resourceType:
             try coordination.apply(try CoordinationRecord(record), noting: &delta.coordination)
+        case .configuration(let record) where record.resourceType == MirrorsImage.resourceType:
+            if let id = mirrors.apply(record), let topic = topics[id] {
+                delta.noteConfiguration(.topic(topic.name))
+            }
+            delta.changesMirrors = true
         case .configuration(let record) where record.resourceType == BalancerImage.resourceType:
             balancer.apply(record)
             delta.changesBalancer = true
@@ -139,6 +145,7 @@ public struct MetadataImage: Equatable, Sendable {
             delta.noteChanged(record.topicID, record.partitionID)
         case .removeTopic(let record):
             let topic = try topics.remove(record.topicID)
+            mirrors.remove(topic.id)
             configurations.remove(.topic(topic.name))
             remoteLogs.removeFolder(of: topic.id)
             delta.noteDeleted(topic)
@@ -231,6 +238,7 @@ public struct MetadataImage: Equatable, Sendable {
         accessControl.appendRecords(to: &records)
         remoteLogs.appendRecords(to: &records)
         coordination.appendRecords(to: &records)
+        mirrors.appendRecords(to: &records)
         records += balancer.records(since: BalancerImage())
         try body(records)
     }

@@ -1,4 +1,5 @@
 import Base
+internal import ClusterRules
 public import DMQClient
 
 /// Topics as the command line names them: names, and patterns with `*` and `?`, which names cannot contain.
@@ -38,30 +39,6 @@ public struct TopicChoice: Equatable, Sendable {
 
     /// Whether a name matches one of the patterns.
     public func matches(_ name: String) -> Bool {
-        patterns.contains { Self.matches(Array(name.utf8), Array($0.utf8)) }
-    }
-
-    /// Compares from left to right, and returns to the last `*` after a difference.
-    private static func matches(_ name: [UInt8], _ pattern: [UInt8]) -> Bool {
-        var (place, position) = (0, 0)
-        var star: (position: Int, place: Int)?
-        while place < name.count {
-            if position < pattern.count, pattern[position] == UInt8(ascii: "*") {
-                star = (position, place)
-                position += 1
-            } else if position < pattern.count,
-                pattern[position] == UInt8(ascii: "?") || pattern[position] == name[place]
-            {
-                place += 1
-                position += 1
-            } else if let last = star {
-                star = (last.position, last.place + 1)
-                place = last.place + 1
-                position = last.position + 1
-            } else {
-                return false
-            }
-        }
-        return pattern[position...].allSatisfy { $0 == UInt8(ascii: "*") }
+        patterns.contains { NamePattern($0).matches(name) }
     }
 }

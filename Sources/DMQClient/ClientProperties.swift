@@ -1,3 +1,4 @@
+internal import NodeLinks
 public import Security
 public import SystemIO
 internal import TextFormats
@@ -12,16 +13,12 @@ internal import TextFormats
 /// | `sasl.mechanism`, `sasl.mechanisms` | PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER |
 /// | `sasl.jaas.config` | user and password, as Kafka writes them |
 /// | `sasl.username`, `sasl.password` | the same, as librdkafka has them |
-/// | `sasl.oauthbearer.*` | where tokens come from, see `tokenNames` |
+/// | `sasl.oauthbearer.*` | where tokens come from |
 /// | `ssl.*`, `enable.ssl.certificate.verification` | see `TLSProperties` |
 public struct ClientProperties: Sendable {
     private var values: [String: String] = [:]
 
-    private static let known =
-        [
-            "bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.mechanisms",
-            "sasl.jaas.config", "sasl.username", "sasl.password",
-        ] + tokenNames
+    private static let known = ["bootstrap.servers", "client.id"] + SecurityProperties.loginNames
     private static let allKnown = known + TLSProperties.clientNames
     /// Kafka's own are a few lines.
     private static let maximumFileByteCount = 1 << 20
@@ -90,71 +87,31 @@ public struct ClientProperties: Sendable {
         return jaas?.usesDelegationToken == true ? nil : text("sasl.username") ?? jaas?.login?.user
     }
 
-    /// The value of the first of these names that has one.
-    func text(_ names: String...) -> String? {
-        names.lazy.compactMap { values[$0] }.first { !$0.isEmpty }
-    }
+    private func text(_ name: String) -> String? { SecurityProperties(values).text(name) }
 
-    /// In capitals.
-    private func securityProtocol() throws(ClientError) -> String {
-        let hasUser =
-            text("sasl.username", "sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url") != nil
-        let spoken =
-            text("security.protocol")?.uppercased() ?? (hasUser ? "SASL_PLAINTEXT" : "PLAINTEXT")
-        guard ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(spoken) else {
-            throw .configuration(
-                setting: "security.protocol", value: spoken,
-                reason: "it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+    /// The properties for TLS and SASL, for a broker that is to connect with them.
+    package var securityValues: [String: String] {
+        values.filter {
+            SecurityProperties.loginNames.contains($0.key) || TLSProperties.clientNames.contains($0.key)
         }
-        return spoken
     }
 
     /// Keys and certificates; nil for a listener without TLS.
     public func tls() throws(ClientError) -> TLSKeys? {
-        guard try securityProtocol().hasSuffix("SSL") else { return nil }
-        let names = Set(TLSProperties.clientNames)
-        var properties: [String: TLSProperties.Value] = [:]
-        for (name, text) in values where names.contains(name) {
-            properties[name] = .init(name: name, text: text)
-        }
-        do throws(TLSConfigurationError) {
-            return TLSKeys(try TLSContext.client(try TLSProperties(properties).configuration()))
-        } catch {
-            throw .tls(error)
-        }
+        do { return try SecurityProperties(values).tls() } catch { throw Self.converted(error) }
     }
 
     /// The credentials; nil for a listener without SASL.
     public func login() throws(ClientError) -> SaslLogin? {
-        let user = text("sasl.username")
-        let jaas = text("sasl.jaas.config")
-        let spoken = try securityProtocol()
-        if !spoken.hasPrefix("SASL") { return nil }
-        let name = text("sasl.mechanism", "sasl.mechanisms")?.uppercased() ?? ScramMechanism.sha256.name
-        if name == SaslMechanism.bearer.name { return try tokenLogin() }
-        guard let mechanism = SaslMechanism(name: name) else {
-            let all = SaslMechanism.allCases.map(\.name).joined(separator: ", ")
-            throw .configuration(setting: "sasl.mechanism", value: name, reason: "it must be one of \(all)")
+        do { return try SecurityProperties(values).login() } catch { throw Self.converted(error) }
+    }
+
+    private static func converted(_ error: SecurityPropertyError) -> ClientError {
+        switch error {
+        case .configuration(let setting, let value, let reason):
+            .configuration(setting: setting, value: value, reason: reason)
+        case .tls(let error): .tls(error)
         }
-        var found: (user: String, password: String)?
-        var usesDelegationToken = false
-        if let jaas {
-            do throws(JAASError) {
-                let configuration = try JAASConfiguration(parsing: jaas)
-                found = configuration.login
-                usesDelegationToken = configuration.usesDelegationToken
-            } catch {
-                throw .configuration(setting: "sasl.jaas.config", value: "...", reason: "\(error)")
-            }
-        }
-        guard let user = user ?? found?.user, let password = text("sasl.password") ?? found?.password else {
-            throw .configuration(
-                setting: "security.protocol", value: spoken,
-                reason:
-                    "user or password are missing; set sasl.username and sasl.password, or sasl.jaas.config")
-        }
-        return SaslLogin(
-            mechanism, user: user, password: password, usesDelegationToken: usesDelegationToken)
     }
 
     /// The configuration of a client with these properties.

@@ -47,7 +47,7 @@ public enum MissingPermission {
             .removeRaftVoter, .writeTxnMarkers:
             .alter
         // The broker names a missing Describe itself.
-        case .balance, .coordinate: .alter
+        case .balance, .coordinate, .manageMirror: .alter
         case .metadata, .listOffsets, .offsetForLeaderEpoch, .findCoordinator, .offsetFetch, .describeGroups,
             .consumerGroupDescribe, .listGroups, .describeACLs, .describeLogDirs, .describeQuorum,
             .describeCluster, .listPartitionReassignments, .describeUserScramCredentials,

@@ -16,7 +16,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// Where this broker's log ended when its leader epoch began.
     public private(set) var leaderEpochStartOffset: Offset
     /// Where it ended when this broker became the leader, which may be several epochs ago.
-    let electionOffset: Offset
+    private(set) var electionOffset: Offset
     /// This broker.
     let nodeID: Int32
     let context: ReplicaContext
@@ -109,6 +109,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
             assignment.settings = new.settings
             assignment.isThrottledAsLeader = new.isThrottledAsLeader
             assignment.barredReplicas = new.barredReplicas
+            assignment.isMirrored = new.isMirrored
         }
         setSteppedDown(new.hasSteppedDown)
         if log.configuration != new.settings { log.updateConfiguration(new.settings) }
@@ -130,6 +131,19 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         self.log = log
         log.observer = observer
         logAdvanced(log)
+    }
+
+    /// A mirror has truncated the log. The leader goes on as if it had just been elected.
+    func beginAtLogEnd() throws(LogError) {
+        leaderEpochStartOffset = log.logEndOffset
+        electionOffset = log.logEndOffset
+        toldEndOffset = log.writtenEndOffset
+        for index in followers.indices { followers[index].forget() }
+        updateFollowers()
+        beginWatch()
+        try log.assignLeaderEpoch(leaderEpoch)
+        try log.limitPurgedEndOffset()
+        wakeFetches()
     }
 
     /// Ends the leadership: requests that wait are told `reason`.
@@ -177,6 +191,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
         options: AppendOptions = AppendOptions(), waiter: any ProduceWaiter, part: Int
     ) throws(ReplicaError) -> Appended {
         if let endReason { throw endReason }
+        if assignment.isMirrored, origin == .client { throw .mirrored(partition) }
         if acks == .all, !hasEnoughInSync {
             throw .notEnoughReplicas(
                 partition, inSync: inSync.committed.count, needed: assignment.neededInSyncReplicas)
@@ -260,6 +275,7 @@ public final class LeaderReplica: PartitionLogObserver, ReadableReplica {
     /// - Returns: the log start offset.
     public func deleteRecords(before offset: Offset?) throws(ReplicaError) -> Offset {
         if let endReason { throw endReason }
+        if assignment.isMirrored { throw .mirrored(partition) }
         do {
             try log.advanceLogStart(to: offset ?? log.highWatermark)
         } catch {

@@ -36,6 +36,8 @@ extension ReplicaContext {
             LogField("from", log.logEndOffset), LogField("highWatermark", highWatermark),
             LogField("logEndOffset", end),
         ]
+        // The source has these records, or the reversal of a mirror has saved them.
+        if replica.assignment.isMirrored { return logger.log(.info, "mirrored log truncated", fields) }
         let isDoubtful = replica.hasStaleHighWatermark && isElectedUnchecked(replica.assignment.leader)
         // A leader whose compacted log has no batch of an epoch left names an earlier epoch, and the replica
         // cuts off more than the leader lacks.

@@ -25,6 +25,8 @@ public struct PartitionAssignment: Sendable, Equatable {
     public var isThrottledAsFollower = false
     /// Whether the balancer is adding this broker's replica, which then fetches as its throttle allows.
     public var isBalancerCopy = false
+    /// Whether the records come from another cluster, so that clients may not write.
+    public var isMirrored = false
     /// Demoted replicas, which may not join the in-sync replicas.
     public var barredReplicas: [Int32] = []
     /// This broker is the leader, but is cut off and must not act as one.

@@ -25,6 +25,8 @@ public enum ReplicaError: Error, Sendable {
     /// NOT_LEADER_OR_FOLLOWER: another broker leads the partition, or none does; perhaps only since the
     /// request waits.
     case notLeader(TopicPartition)
+    /// POLICY_VIOLATION: only a mirror changes the partition.
+    case mirrored(TopicPartition)
     /// What the log said.
     case log(TopicPartition, LogError)
 }
@@ -65,6 +67,8 @@ extension ReplicaError: CustomStringConvertible {
             partition \(partition): a fetch of broker \(nodeID) is of broker epoch \(asked), registered \
             is \(current)
             """
+        case .mirrored(let partition):
+            "topic \(partition.topic) is mirrored and read-only; write to its source, or promote the mirror"
         case .notLeader(let partition): "this broker does not lead partition \(partition)"
         case .log(let partition, let error): "partition \(partition): \(error)"
         }

@@ -32,7 +32,7 @@ enum Program {
         QuotaCommand.command, UserCommand.command, TokenCommand.command, AclCommand.command,
         TLSCommand.command, TransactionsCommand.command, LogDirectoriesCommand.command,
         BackupCommand.command, RestoreCommand.command, UpCommand.command, ChaosCommand.command,
-        BucketCommand.command, MigrateCommand.command, CompletionCommand.command,
+        BucketCommand.command, MigrateCommand.command, MirrorCommand.command, CompletionCommand.command,
         HelpCommand.command, HelpCommand.version,
     ]
 

@@ -53,6 +53,8 @@ extension APITable {
         .electLeaders: .cluster(.alter), .alterPartitionReassignments: .cluster(.alter),
         .listPartitionReassignments: .cluster(.describe),
         .balance: .cluster(.describe), .reportLoad: .cluster(.clusterAction),
+        .manageMirror: .cluster(.describe), .updateMirror: .cluster(.clusterAction),
+        .mirrorProgress: .cluster(.clusterAction),
         .describeClientQuotas: .cluster(.describeConfigurations),
         .alterClientQuotas: .cluster(.alterConfigurations),
         .describeTopicPartitions: .topic(.describe), .describeCluster: .everyone,

@@ -49,6 +49,8 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
         .envelope, .reportLoad,
+        // Without a second cluster. Its commits are those of OffsetCommit.
+        .mirrorProgress,
         // Refused while there is no authentication.
         .saslHandshake, .saslAuthenticate, .describeACLs, .createACLs, .deleteACLs, .createDelegationToken,
         .renewDelegationToken, .expireDelegationToken, .describeDelegationToken,
@@ -60,7 +62,7 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
     static let metadataCommands: Set<APIKey> = [
         .commitRemoteLog,
         .alterUserScramCredentials, .electLeaders, .alterPartitionReassignments, .alterPartition,
-        .assignReplicasToDirs, .balance,
+        .assignReplicasToDirs, .balance, .manageMirror, .updateMirror,
         .brokerRegistration, .controllerRegistration, .unregisterController,
         .unregisterBroker, .allocateProducerIDs, .addRaftVoter, .removeRaftVoter, .updateRaftVoter, .vote,
         .beginQuorumEpoch, .endQuorumEpoch,

@@ -29,13 +29,14 @@ import Testing
         .commitRemoteLog,
         .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .brokerHeartbeat, .allocateProducerIDs,
         .alterPartition, .assignReplicasToDirs, .updateRaftVoter, .envelope, .reportLoad,
+        .updateMirror, .mirrorProgress,
     ]
 
     /// Changes that one node without SASL cannot make, with the file of the handler that audits them.
     private static let beyondOneNode: [APIKey: String] = [
         .electLeaders: "ElectionHandler", .addRaftVoter: "VoterHandlers", .removeRaftVoter: "VoterHandlers",
         .createDelegationToken: "DelegationTokenHandlers", .renewDelegationToken: "DelegationTokenHandlers",
-        .expireDelegationToken: "DelegationTokenHandlers",
+        .expireDelegationToken: "DelegationTokenHandlers", .manageMirror: "../Mirrors/MirrorHandlers",
     ]
 
     private struct Sending: RequestVisitor {

@@ -65,6 +65,7 @@ let deniedAnswers: [APIKey: String?] = [
 
     // The balancer.
     .balance: "errorCode=31", .reportLoad: "errorCode=31",
+    .manageMirror: "errorCode=31", .updateMirror: "errorCode=31", .mirrorProgress: "errorCode=31",
 
     // Between nodes.
     .initializeShareGroupState: "results[partitions[errorCode=31]]",

@@ -18,6 +18,11 @@ extension SampleRequests {
         try visitAll(visitor) { _ in
             ListPartitionReassignmentsRequest(topics: [.init(name: "events", partitionIndexes: [0])])
         }
+        try visitAll(visitor) { _ in ManageMirrorRequest() }
+        try visitAll(visitor) { _ in
+            UpdateMirrorRequest(name: "m", revision: -1, removesMirror: true, values: [.init(name: "topics")])
+        }
+        try visitAll(visitor) { _ in MirrorProgressRequest(name: "m") }
         try visitAll(visitor) { _ in BalanceRequest(operation: BalanceOperation.resume.rawValue) }
         try visitAll(visitor) { _ in
             ReportLoadRequest(

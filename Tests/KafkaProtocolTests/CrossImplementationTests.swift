@@ -72,7 +72,10 @@ struct CrossImplementationTests {
             let lead: Int16 = Self.newerThanKio.contains { name.hasPrefix($0) } ? 1 : 0
             #expect(versions.keys.compactMap { Int16($0) }.max() == ours.versions.upperBound - lead)
         }
-        let lacking: [APIKey] = [.coordinate, .balance, .reportLoad, .commitRemoteLog, .unregisterController]
+        let lacking: [APIKey] = [
+            .coordinate, .balance, .reportLoad, .unregisterController, .manageMirror, .updateMirror,
+            .mirrorProgress, .commitRemoteLog,
+        ]
         for request in MessageCatalog.requests where !lacking.contains(request.apiKey) {
             #expect(list["\(request.name)"] != nil, "\(request.name)")
         }

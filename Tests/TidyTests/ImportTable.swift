@@ -67,7 +67,11 @@ let moduleRules: [ModuleRule] = [
         ]),
     ModuleRule("Balancing", level: 3, ["Base", "Names", "RecordFormat"]),
     ModuleRule(
-        "ClusterTools", level: 5, ["Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient"]),
+        "ClusterTools", level: 5,
+        [
+            "Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient", "KafkaProtocol",
+            "ClusterMetadata", "Mirror",
+        ]),
     ModuleRule(
         "ClusterBackup", level: 6,
         [
@@ -87,7 +91,7 @@ let moduleRules: [ModuleRule] = [
         ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
     ModuleRule(
         "Mirror", level: 4,
-        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata"]),
+        ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata", "ClusterRules"]),
     ModuleRule("ProtocolSchema", level: 6, ["Base"]),
     ModuleRule("dmq-schema", level: 7, ["ProtocolSchema"], system: ["Foundation"]),
     ModuleRule(
@@ -115,7 +119,7 @@ let moduleRules: [ModuleRule] = [
         [
             "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Settings", "KafkaProtocol",
             "Transport", "Security",
-            "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole",
+            "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole", "Mirror",
         ], system: ["Synchronization"]),
     ModuleRule(
         "dmq", level: 7,
@@ -124,7 +128,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "DMQClient", "Broker",
             "AdminHTTP",
             "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
-            "ObjectStore",
+            "ObjectStore", "KafkaProtocol", "Mirror",
         ],
         // All of Foundation would bring ICU, which doubles the program and adds to its idle memory.
         system: ["FoundationEssentials", "Synchronization"]),
@@ -237,7 +241,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
             "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-            "SimulationKit", "CStableHashing", "SimulationSeeds",
+            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,
@@ -251,8 +255,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "CommandLineKit", "OpenTelemetry", "TextFormats", "SystemIO", "RecordFormat", "Settings",
             "RemoteLog",
             "LogStorage", "KafkaProtocol", "ProtocolSchema",
-            "ClusterMetadata", "RaftController", "Security", "SimulationKit",
-            "ObjectStore",
+            "ClusterMetadata", "RaftController", "Security", "SimulationKit", "ObjectStore", "Mirror",
         ],
         system: testing),
     ModuleRule(

@@ -17,7 +17,7 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
 /// The modules whose tables may have names of clients as keys.
 private let modulesWithNames = [
     "Security", "ClusterMetadata", "Coordinators", "RaftController", "Broker", "AdminHTTP", "DMQClient",
-    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport",
+    "dmq", "ClusterRules", "ClusterTools", "ClusterBackup", "ClusterExport", "Mirror",
 ]
 
 /// Values of dictionaries whose keys are names of settings, quotas or features. Coordinators have none.

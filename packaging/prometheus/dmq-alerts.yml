@@ -57,6 +57,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} brokers lead nothing, or less, because they are unreachable, slow or full"
+      - alert: DmqMirrorBehind
+        expr: (max by (job, mirror) (dmq_mirror_lag_seconds) or vector(0)) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is more than a minute behind its source"
+      - alert: DmqMirrorStopped
+        expr: (sum by (job, mirror) (dmq_mirror_stopped_partitions) or vector(0)) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} no longer copies {{ $value }} partitions"
       - alert: DmqBalancerBlocked
         expr: max by (job) (dmq_balancer_state{state="blocked"}) > 0
         for: 15m

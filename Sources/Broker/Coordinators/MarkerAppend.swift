@@ -1,3 +1,4 @@
+internal import ClusterMetadata
 internal import Coordinators
 internal import KafkaProtocol
 internal import LogStorage
@@ -10,6 +11,19 @@ final class MarkerAppend: ProduceWaiter {
     private let reply: (ErrorCode) -> Void
 
     init(_ reply: @escaping (ErrorCode) -> Void) { self.reply = reply }
+
+    /// A topic that follows a mirror gets its markers from the source, so that its offsets stay the same.
+    func runUnlessMirrored(_ end: TransactionEnd, _ partition: TopicPartition, _ core: LaneCore) {
+        let mirrored = core.metadata.topics.id(named: partition.topic).flatMap {
+            core.metadata.mirrors.topics[$0]
+        }
+        switch mirrored?.stage {
+        case nil, .promoted: run(end, partition, core)
+        // The transaction is not cut off yet, so the coordinator has to ask again.
+        case .fenced: reply(.notEnoughReplicas)
+        default: reply(.none)
+        }
+    }
 
     func run(_ end: TransactionEnd, _ partition: TopicPartition, _ core: LaneCore) {
         let record = end.record

@@ -53,7 +53,7 @@ struct MarkerClient {
                 // The caller has asked a partition, not a coordinator.
                 reply(code == .notCoordinator ? .notLeaderOrFollower : code)
             }
-        default: MarkerAppend(reply).run(end, partition, owner.core)
+        default: MarkerAppend(reply).runUnlessMirrored(end, partition, owner.core)
         }
     }
 }

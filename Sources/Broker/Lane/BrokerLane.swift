@@ -352,6 +352,7 @@ final class BrokerLane: @unchecked Sendable {
         assignment.isThrottledAsFollower = settings.throttledFollowers.has(number, core.nodeID)
         assignment.isBalancerCopy = image.placement.isBalancing && image.addingReplicas.contains(core.nodeID)
         assignment.topicNumber = topicNumber
+        assignment.isMirrored = core.metadata.mirrors.isReadOnly(topic.id)
         assignment.hasSteppedDown = core.hasSteppedDown(from: image)
         if let limits = settings.localRetention {
             assignment.addRemoteTier(limits, core.metadata, hasStorage: siblings.remoteStorage != nil)

@@ -71,6 +71,7 @@ public struct NodeMetrics: Sendable {
         writeGroups(&writer)
         queues.write(to: &writer)
         writeController(&writer)
+        writeMirrors(&writer)
         writeBalancer(&writer)
         writeCertificates(&writer)
         writeExports(&writer)
@@ -116,6 +117,7 @@ struct LaneSample: Sendable {
     let inSyncChanges: InSyncChanges
     let remote: RemoteFigures
     let lostRecordCount: Int
+    let mirrors: [MirrorSample]
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
@@ -129,6 +131,7 @@ struct LaneSample: Sendable {
         inSyncChanges = lane.core.replicas.inSyncChanges
         remote = RemoteFigures(lane)
         lostRecordCount = Int(lane.core.replicas.lostRecords.count)
+        mirrors = MirrorSample.all(of: lane)
         let groups = lane.service(GroupService.self).shards.activeMachines
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }

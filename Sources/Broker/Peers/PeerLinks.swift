@@ -35,6 +35,8 @@ final class PeerLinks {
         case ownRecords
         /// Requests to share coordinators, and questions to leaders that may have to ask one first.
         case shareState, queueFigures
+        /// Questions about the progress of mirrors, and the group offsets that they copy.
+        case mirrorReports, mirrorCommits
         /// Questions whether a node is there.
         case probes
         /// The probes of `ContactSurvey`.
@@ -53,7 +55,7 @@ final class PeerLinks {
             switch self {
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
-                .pings, .brokerContact, .shareState, .queueFigures, .waiting:
+                .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .waiting:
                 false
             }
         }
@@ -67,7 +69,7 @@ final class PeerLinks {
     private let lane: Lane
     private let configuration: LinkConfiguration
     private let controllers: LinkConfiguration
-    private let resolver: NameResolver
+    let resolver: NameResolver
     private var links: [Key: NodeLink] = [:]
     private var random: SeededGenerator
     private var isClosed = false

@@ -10,6 +10,7 @@ enum ErrorMapping {
         switch error {
         case .unknownPartition: .unknownTopicOrPartition
         case .offline: .kafkaStorageError
+        case .mirrored: .policyViolation
         case .fencedLeaderEpoch: .fencedLeaderEpoch
         case .unknownLeaderEpoch: .unknownLeaderEpoch
         case .notEnoughReplicas: .notEnoughReplicas

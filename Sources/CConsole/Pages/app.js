@@ -3,6 +3,7 @@
 import { aclsPage } from './acls.js';
 import * as session from './api.js';
 import { balancePage } from './balance.js';
+import { mirrorsPage } from './mirrors.js';
 import { brokersPage, brokerPage, rejectionsPage } from './brokers.js';
 import { data, dialog, field, h, refusal, show, tablePages } from './elements.js';
 import { groupPage, groupsPage } from './groups.js';
@@ -22,6 +23,7 @@ const pages = [
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
     { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage, section: 'Cluster' },
     { path: 'balance', name: 'Balance', key: 'l', run: balancePage },
+    { path: 'mirrors', name: 'Mirrors', key: 'm', run: mirrorsPage },
     { path: 'rejections', name: 'Rejections', key: 'r', run: rejectionsPage },
     { path: 'users', name: 'Users', key: 'u', run: usersPage, section: 'Access' },
     { path: 'acls', name: 'ACLs', key: 'a', run: aclsPage },

@@ -18,6 +18,7 @@ const strokes = {
     queues: 'M3 5v10M6.5 5v10M10 5v10M13 10h4.5M15 7.5l2.5 2.5-2.5 2.5',
     transactions: 'M3 6.5h14l-3-3M17 13.5H3l3 3',
     brokers: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.5M6 14h.5',
+    mirrors: 'M10 3v14M7 6v8H2.5zM13 6v8h4.5z',
     balance: 'M10 3v14M6.5 17h7M5 5.5h10M5 5.5L2.5 12h5zM15 5.5L12.5 12h5z',
     rejections: `${ring}M4.7 4.7l10.6 10.6`,
     users: `${circle(10, 6.5, 3.2)}M3.5 17c1-6 12-6 13 0`,

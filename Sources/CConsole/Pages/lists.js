@@ -12,7 +12,7 @@ export function listPage(view, list) {
         button(label, async () => { if (await run()) refresh(); }, properties);
     const create = list.create && actionButton(list.create, { class: 'primary' });
     const content = h('section');
-    const columns = [...list.columns, {
+    const columns = !list.actions ? list.columns : [...list.columns, {
         name: 'Actions', className: 'row-actions',
         cell: (row) => list.actions(row).map((action) =>
             actionButton(action, { 'aria-label': `${action[0]}: ${list.name(row)}` })),

@@ -345,6 +345,18 @@ public struct ProducerStates: Sendable {
         producers.removeExpired(now: now, after: expirationMilliseconds)
     }
 
+    /// See `PartitionLog.forgetProducers`.
+    mutating func forget(below limit: Int64, before offset: Offset) {
+        for index in producers.entries.indices.reversed()
+        where producers.entries[index].producerID.rawValue < limit {
+            if let kept = producers.entries[index].keepingBatches(from: offset) {
+                producers.entries[index] = kept
+            } else {
+                producers.remove(at: index)
+            }
+        }
+    }
+
     /// Updates the state after the log start offset has advanced. Producers whose batches were all deleted
     /// are kept (KIP-360), so that their next batch is still checked.
     public mutating func truncateHead(to logStartOffset: Offset) {

@@ -87,7 +87,7 @@ struct ProducerTable: Sendable {
             ])
     }
 
-    private mutating func remove(at index: Int) {
+    mutating func remove(at index: Int) {
         recentProducerID = .none
         slots[entries[index].producerID] = nil
         let last = entries.removeLast()

@@ -180,6 +180,7 @@ private enum ConfigurationPlan {
                 try checkExists(resource, image)
                 let current = image.configurations[resource]
                 var settings = try apply(resource, changes, current)
+                try image.checkMirrored(resource, settings)
                 try ClusterMinimum.enforce(in: &settings, of: resource, image, context.policy)
                 if let problem = context.policy.rules.problem(resource, settings) {
                     throw CommandRefusal(.invalidConfig, problem)

@@ -32,6 +32,7 @@ public struct CreatePartitions: MutatingCommand {
     /// If true, the request is only validated and nothing is created.
     public var validateOnly: Bool
     public var allowance: MutationAllowance?
+    var isFromMirror = false
 
     public init(topics: [Growth], validateOnly: Bool = false) {
         self.topics = topics
@@ -80,6 +81,10 @@ public struct CreatePartitions: MutatingCommand {
         guard let topic = image.topics[growth.name] else {
             throw CommandRefusal(
                 .unknownTopicOrPartition, "there is no topic \(TopicName.quoted(growth.name))")
+        }
+        if image.mirrors.isReadOnly(topic.id), !isFromMirror {
+            throw CommandRefusal(
+                .policyViolation, "topic \(topic.name) is mirrored; add partitions at its source")
         }
         let present = Int32(topic.partitions.count)
         guard growth.partitionCount > present else {

@@ -6,7 +6,7 @@ import LogStorage
 enum BrokerCommand {
     enum Action: String, CommandAction {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling, keyed, backfill, tiering
+            ceiling, keyed, backfill, tiering, mirror
         case batchCost = "batch-cost"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
@@ -29,6 +29,9 @@ enum BrokerCommand {
             CommandDescription(
                 name: "requests",
                 summary: "Instructions, allocations and other costs per request, counted by valgrind."),
+            CommandDescription(
+                name: "mirror", summary: "CPU time of a mirror and a follower at 50 MB/s, lag, and idle cost."
+            ),
             CommandDescription(
                 name: "start", summary: "Time from start to the first response; idle memory and CPU time."),
             CommandDescription(
@@ -91,6 +94,7 @@ enum BrokerCommand {
         case .ceiling:
             guard dmq_ceiling_serve(options.suite.directory, options.durability == .synced ? 1 : 0) == 0
             else { throw BenchmarkError.baselineFailed("cannot serve in \(options.suite.directory)") }
+        case .mirror: try MirrorCostCommand(options).run()
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
             .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,

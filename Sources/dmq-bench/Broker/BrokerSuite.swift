@@ -32,7 +32,7 @@ struct BrokerSuite {
             return parts.map { part in { part.benchmark(options, $0) } }
         case .all: return all + groups(targets: true) + replication(synced(with(recordByteCount: 1 << 10)))
         // These compare nothing, and their command runs them itself.
-        case .requests, .ceiling: return []
+        case .requests, .mirror, .ceiling: return []
         }
     }
 

@@ -190,7 +190,7 @@ final class TestedCluster {
         try ask(node, MetadataRequest(topics: topics, allowAutoTopicCreation: false), version: 12)
     }
 
-    private func ask<Request: RequestMessage>(
+    func ask<Request: RequestMessage>(
         _ node: Int, _ request: Request, version: Int16
     ) throws -> Request.Response {
         let connection = try nodes[node].connection ?? BlockingConnection(port: nodes[node].port)
@@ -202,7 +202,7 @@ final class TestedCluster {
     }
 
     /// Asks again and again, also after errors, as a node that starts or loses its peers has some.
-    private func wait(for what: String, until isTrue: () throws -> Bool) throws {
+    func wait(for what: String, until isTrue: () throws -> Bool) throws {
         let end = dmq_nanoseconds() + Self.timeoutNanoseconds
         while (try? isTrue()) != true {
             guard dmq_nanoseconds() < end else { throw BenchmarkError.broker("waited in vain for \(what)") }

@@ -4,6 +4,7 @@ internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
+internal import KafkaProtocol
 import RecordFormat
 import SystemIO
 internal import TextFormats
@@ -35,6 +36,7 @@ struct ClusterHealth {
         var candidates: [TopicPartition: LeaderCandidates] = [:]
         /// Nil if the cluster has no balancer, or it did not respond.
         var balance: BalanceStatus?
+        var mirrors: [ManageMirrorResponse.Status] = []
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -190,10 +192,12 @@ extension ClusterHealth.Report {
         async let levels = try? last.describeFeatures()
         let (hasController, described) = (quorum != nil, topics)
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
+        async let mirroring = try? last.manageMirror(ManageMirrorRequest())
         async let electable = Self.candidates(in: described, last)
 
         replication = await followers
         balance = await balancing
+        mirrors = await mirroring ?? []
         candidates = await electable
         for feature in await levels ?? [] { features[feature.name] = feature.level }
         for move in await ongoing ?? [] { moves[move.partition] = move }

@@ -30,3 +30,19 @@ extension LeaderReplica {
                 logStartOffset: .zero, lastFetchedEpoch: .none), now: now)
     }
 }
+
+extension ClusterSimulation {
+    func plantClaims(_ node: SimulatedNode) {
+        guard bug == .acknowledgesAlone || bug == .takesMaximum else { return }
+        let now = Duration.nanoseconds(Int64(clock.monotonicNanoseconds()))
+        for leader in node.leaders {
+            let others = leader.followers.filter { $0.nodeID != node.id }
+            let end = bug == .takesMaximum ? others.map(\.logEndOffset).max() : leader.log.writtenEndOffset
+            guard let end else { continue }
+            for other in others where other.logEndOffset < end {
+                leader.claim(
+                    end, of: other.nodeID, brokerEpoch: metadata.brokers[other.nodeID]?.epoch ?? -1, now: now)
+            }
+        }
+    }
+}

@@ -57,7 +57,7 @@ class SimulatedClient: CustomStringConvertible {
 
     private func link(to node: Int32) -> NodeLink {
         if let known = links[node] { return known }
-        let address = simulation.servers[Int(node) - 1].address
+        let address = simulation.machine(node).address
         var configuration = LinkConfiguration(clientID: "client-\(process.id)")
         configuration.connectMilliseconds = 300
         configuration.requestMilliseconds = 300

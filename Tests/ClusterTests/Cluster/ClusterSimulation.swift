@@ -42,6 +42,10 @@ final class ClusterSimulation {
     let resolver = NameResolver()
     let history = ClientHistory()
     private(set) var servers: [SimulatedServer] = []
+    /// Another cluster in the same network, and a client of both; see `MirroredClusters`.
+    var secondCluster: [SimulatedServer] = []
+    var visitor: SimulatedClient?
+    private var isChecking = true
     private(set) var network: SimulatedNetwork!
     private(set) var checker: ReplicaChecker!
     private(set) var planner: FaultPlanner!
@@ -95,14 +99,16 @@ final class ClusterSimulation {
 
     /// Three nodes decide and store; a fourth only stores.
     func settings(of id: Int32) -> [(key: String, value: String)] {
-        let voters = servers.prefix(3).map { "\($0.id)@\($0.address)" }.joined(separator: ",")
+        let controllers = Int(id) > servers.count ? secondCluster : Array(servers.prefix(3))
+        let roles = controllers.contains { $0.id == id } ? "broker,controller" : "broker"
+        let voters = controllers.map { "\($0.id)@\($0.address)" }.joined(separator: ",")
         // Only sealed segments are compacted.
         var changes = planner.faults.contains(.compact) ? ["log.roll.ms": "200"] : [:]
         if planner.faults.contains(.deleteKeys) { changes["log.cleaner.delete.retention.ms"] = "20" }
         let settings = [
-            "node.id": "\(id)", "listeners": "PLAINTEXT://\(servers[Int(id) - 1].address)",
-            "process.roles": id > 3 ? "broker" : "broker,controller", "controller.quorum.voters": voters,
-            "dmq.lanes": "\(servers[Int(id) - 1].laneCount)", "auto.create.topics.enable": "false",
+            "node.id": "\(id)", "listeners": "PLAINTEXT://\(machine(id).address)",
+            "process.roles": roles, "controller.quorum.voters": voters,
+            "dmq.lanes": "\(machine(id).laneCount)", "auto.create.topics.enable": "false",
             "min.insync.replicas": "2",
             "broker.heartbeat.interval.ms": "100", "broker.session.timeout.ms": "700",
             "dmq.broker.silence.timeout.ms": "300", "dmq.broker.probation.ms": "400",
@@ -159,7 +165,7 @@ final class ClusterSimulation {
     /// - Returns: what was found wrong.
     // Swift 6.3 specializes `withValue` in release builds to code that crashes.
     @_optimize(none)
-    func run(faultMilliseconds: UInt64 = 3000) -> String? {
+    func run(faultMilliseconds: UInt64 = 3000, then ending: () throws -> Void = {}) -> String? {
         let identifiers = Locked(SeededGenerator(seed: seed ^ 0x1DE7))
         return SystemRandom.$replacement.withValue({ identifiers.withLock { $0.next() } }) {
             do {
@@ -168,10 +174,13 @@ final class ClusterSimulation {
                 endFaults()
                 expectEnd()
                 if failure == nil { try tiering?.expectEnd() }
+                isChecking = false
+                if failure == nil { try ending() }
             } catch {
                 fail("\(error)")
             }
-            for server in servers { if let node = server.node { end(node, of: server, losesPower: false) } }
+            visitor.take()?.end()
+            for server in machines { if let node = server.node { end(node, of: server, losesPower: false) } }
             for client in clients { client.end() }
             resolver.finish()
             // What is still to come holds the simulation, with its disks and connections.
@@ -245,16 +254,22 @@ final class ClusterSimulation {
 
     // MARK: Machines
 
-    func machineID(at address: SocketAddress) -> Int32 {
-        servers.first { $0.address == address }?.id ?? -1
+    private var machines: [SimulatedServer] { secondCluster.isEmpty ? servers : servers + secondCluster }
+
+    func machine(_ id: Int32) -> SimulatedServer {
+        secondCluster.first { $0.id == id } ?? servers[Int(id) - 1]
     }
 
-    func hasPower(_ id: Int32) -> Bool { servers.first { $0.id == id }?.hasPower ?? true }
+    func machineID(at address: SocketAddress) -> Int32 {
+        machines.first { $0.address == address }?.id ?? -1
+    }
+
+    func hasPower(_ id: Int32) -> Bool { machines.first { $0.id == id }?.hasPower ?? true }
 
     func process(_ id: Int32) -> LaneProcess? {
         id > 100
-            ? clients.first { $0.process.id == id }?.process
-            : servers.first { $0.id == id }?.node?.process
+            ? (clients.first { $0.process.id == id } ?? visitor)?.process
+            : machines.first { $0.id == id }?.node?.process
     }
 
     func start(_ server: SimulatedServer) {
@@ -357,6 +372,7 @@ final class ClusterSimulation {
     }
 
     func look(at node: SimulatedNode) {
+        guard isChecking, Int(node.id) <= servers.count else { return }
         if let host = node.host, host.committedOffset > metadataOffset {
             metadataOffset = host.committedOffset
             metadata = host.image
@@ -444,22 +460,4 @@ extension ClusterSimulation: CheckedCluster {
     func isCompacted(_ partition: TopicPartition) -> Bool { partition.topic != Self.topic }
 
     func isDamaged(_ id: Int32) -> Bool { servers.first { $0.id == id }?.isDamaged ?? false }
-}
-
-// MARK: Planted bugs
-
-extension ClusterSimulation {
-    private func plantClaims(_ node: SimulatedNode) {
-        guard bug == .acknowledgesAlone || bug == .takesMaximum else { return }
-        let now = Duration.nanoseconds(Int64(clock.monotonicNanoseconds()))
-        for leader in node.leaders {
-            let others = leader.followers.filter { $0.nodeID != node.id }
-            let end = bug == .takesMaximum ? others.map(\.logEndOffset).max() : leader.log.writtenEndOffset
-            guard let end else { continue }
-            for other in others where other.logEndOffset < end {
-                leader.claim(
-                    end, of: other.nodeID, brokerEpoch: metadata.brokers[other.nodeID]?.epoch ?? -1, now: now)
-            }
-        }
-    }
 }

@@ -1,6 +1,6 @@
 internal import Security
 
-extension ClientProperties {
+extension SecurityProperties {
     /// Where a client with OAUTHBEARER has its tokens from. Kafka's and librdkafka's names mean the same.
     ///
     /// | name | |
@@ -17,7 +17,7 @@ extension ClientProperties {
         "https.ca.location",
     ]
 
-    func tokenLogin() throws(ClientError) -> SaslLogin {
+    func tokenLogin() throws(SecurityPropertyError) -> SaslLogin {
         var options = TokenOptions()
         if let jaas = text("sasl.jaas.config") {
             do throws(JAASError) {

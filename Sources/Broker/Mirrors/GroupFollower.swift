@@ -1,0 +1,198 @@
+internal import Base
+internal import ClusterMetadata
+internal import ClusterRules
+internal import KafkaProtocol
+internal import Mirror
+internal import NodeLinks
+internal import RecordFormat
+internal import Settings
+
+/// Has the committed offsets of groups follow the source; see `GroupOffsetPlan`. A promotion is decided at
+/// the end of its rounds, so that no offset is older than the decision.
+final class GroupFollower {
+    private let source: SourceCluster
+    private let target: TargetCluster
+    private let topics: TopicFollower
+    private var plan = GroupOffsetPlan()
+    /// Renewed only when an offset is beyond them.
+    private var reports = MirrorReports()
+    private var trouble: (reason: String, since: Duration)?
+    private(set) var promotion = PromotionWatch()
+    private(set) var notes: [String] = []
+    private(set) var groupCount = 0
+    /// The start of the last round without an error.
+    private(set) var completeTime: Duration?
+    private(set) lazy var loop = MirrorLoop(target.core.lane) { [unowned self] in compare($0) }
+
+    /// What one round has found so far.
+    private final class Round {
+        let view: MirrorView
+        let start: Duration
+        var source: SourceView?
+        var groups: [SourceGroup] = []
+        var failure: String?
+        /// The groups whose offsets have changed in topics that are being promoted.
+        var moving: [String] = []
+
+        init(_ view: MirrorView, start: Duration) {
+            self.view = view
+            self.start = start
+        }
+    }
+
+    private static let groupsPerRequest = 500
+    /// The versions of OffsetFetch that take several groups, and name topics.
+    private static let batchVersions: ClosedRange<Int16> = 8...9
+
+    init(_ mirror: MirrorImage, _ target: TargetCluster, _ topics: TopicFollower) {
+        self.target = target
+        self.topics = topics
+        source = SourceCluster(mirror, target.broker)
+    }
+
+    func end() {
+        loop.end()
+        source.close()
+    }
+
+    /// A coordinator that moves is no problem.
+    var lastingProblems: [String] {
+        guard let trouble,
+            (target.core.monotonicTime - trouble.since).wholeMilliseconds >= source.timeoutMilliseconds
+        else { return [] }
+        return [trouble.reason]
+    }
+
+    private func compare(_ finish: @escaping MirrorLoop.Finish) {
+        guard let view = target.view, view.isDraining || !view.mirror.groupFilter.isEmpty else {
+            (trouble, groupCount, notes) = (nil, 0, [])
+            return finish(nil)
+        }
+        let round = Round(view, start: target.core.monotonicTime)
+        let pause = Int64(target.core.settings[BrokerSettings.mirrorOffsetsMilliseconds])
+        source.describe(view.topics.filter { $0.stage == .draining }.map(\.name)) { [self] result in
+            if case .failure(let failure) = result { round.failure = failure.description }
+            round.source = try? result.get()
+            let brokers = view.mirror.groupFilter.isEmpty ? [] : round.source?.brokers ?? []
+            forAll(brokers) {
+                readGroups(at: $0.nodeID, round, $1)
+            } then: { [self] in
+                copyOffsets(round) { [self] in
+                    noteOutcome(round)
+                    watchPromotion(round) { finish(pause) }
+                }
+            }
+        }
+    }
+
+    /// A broker lists the groups that it coordinates.
+    private func readGroups(at node: Int32, _ round: Round, _ done: @escaping () -> Void) {
+        source.ask(ListGroupsRequest(), 0...4, of: node) { [self] result in
+            if case .failure(let failure) = result { round.failure = failure.description }
+            guard let list = try? result.get().body else { return done() }
+            if list.errorCode != .none {
+                round.failure = "the source does not list its groups (\(list.errorCode.name))"
+            }
+            // Share groups have no committed offsets.
+            let names = list.groups.filter { $0.protocolType != "share" }.map(\.groupID).filter(
+                round.view.mirror.groupFilter.includes)
+            let isBatched = source.supports(.offsetFetch, Self.batchVersions, at: node)
+            let count = isBatched ? Self.groupsPerRequest : 1
+            forAll(
+                Array(stride(from: 0, to: names.count, by: count)),
+                { first, finish in
+                    readOffsets(
+                        Array(names[first...].prefix(count)), at: node, isBatched: isBatched, round, finish)
+                }, then: done)
+        }
+    }
+
+    private func readOffsets(
+        _ names: [String], at node: Int32, isBatched: Bool, _ round: Round, _ done: @escaping () -> Void
+    ) {
+        var request = OffsetFetchRequest()
+        if isBatched {
+            request.groups = names.map { .init(groupID: $0, topics: nil) }
+        } else {
+            (request.groupID, request.topics) = (names[0], nil)
+        }
+        // A promotion waits for offsets whose transactions are still being completed.
+        request.requireStable = round.view.isDraining && source.supports(.offsetFetch, 7...9, at: node)
+        source.ask(request, isBatched ? Self.batchVersions : 2...7, of: node) { result in
+            switch result {
+            case .failure(let failure): round.failure = failure.description
+            case .success(let answer):
+                round.groups += SourceGroup.all(in: answer.body, single: isBatched ? nil : names[0])
+            }
+            done()
+        }
+    }
+
+    private func copyOffsets(_ round: Round, hasNewReports: Bool = false, _ done: @escaping () -> Void) {
+        let planned = plan.round(round.groups, round.view, reports, now: round.start)
+        if !hasNewReports, planned.needsReports || round.view.isDraining {
+            return target.gatherReports { [self] in
+                reports = $0
+                copyOffsets(round, hasNewReports: true, done)
+            }
+        }
+        if let problem = planned.problem { round.failure = problem }
+        if round.failure == nil { groupCount = planned.groupCount }
+        target.commit(planned.commits) { [self] codes in
+            let draining = NameSet(round.view.topics.filter { $0.stage == .draining }.map(\.name))
+            var live: [String] = []
+            for (group, code) in zip(planned.commits, codes) {
+                switch code {
+                case .none:
+                    plan.noteCommitted(group, now: round.start)
+                    if group.commits.contains(where: { draining.contains($0.topic) }) {
+                        round.moving.append(group.groupID)
+                    }
+                case .unknownMemberID, .illegalGeneration, .rebalanceInProgress: live.append(group.groupID)
+                default:
+                    round.failure =
+                        "the offsets of group \(group.groupID) are not committed here (\(code.name))"
+                }
+            }
+            notes =
+                live.isEmpty
+                ? [] : [Self.naming(live, "groups with members in this cluster keep their own offsets")]
+            done()
+        }
+    }
+
+    private static func naming(_ groups: [String], _ text: String) -> String {
+        MirrorFailure("\(text): \(shortList(groups, limit: 5))").description
+    }
+
+    private func noteOutcome(_ round: Round) {
+        guard let failure = round.failure else {
+            (trouble, completeTime) = (nil, round.start)
+            return plan.keep(round.groups)
+        }
+        trouble = (MirrorFailure(failure).description, trouble?.since ?? round.start)
+        source.askAnotherBroker()
+    }
+
+    private func watchPromotion(_ round: Round, _ done: @escaping () -> Void) {
+        var reasons = topics.problems
+        if let trouble, !reasons.contains(trouble.reason) { reasons.append(trouble.reason) }
+        if !round.moving.isEmpty {
+            reasons.append(Self.naming(round.moving, "groups still commit at the source"))
+        }
+        guard round.view.isDraining, reasons.isEmpty, let found = round.source else {
+            promotion.block(round.view.isDraining ? reasons : [])
+            return done()
+        }
+        let partitions = round.view.topics.filter { $0.stage == .draining }.flatMap(\.partitions)
+        source.listOffsets(.latest, of: partitions, found) { [self] ends in
+            if ends.count < partitions.count { source.askAnotherBroker() }
+            let update = promotion.observe(
+                round.view, reports, sourceEnds: ends, topicsTime: topics.completeTime,
+                now: target.core.monotonicTime,
+                quietTime: .milliseconds(target.core.settings[BrokerSettings.mirrorQuietMilliseconds]))
+            guard let update else { return done() }
+            target.update(update) { _ in done() }
+        }
+    }
+}

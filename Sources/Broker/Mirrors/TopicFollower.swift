@@ -1,0 +1,132 @@
+internal import Base
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import Mirror
+internal import NodeLinks
+internal import RaftController
+internal import RecordFormat
+internal import Security
+internal import Settings
+
+/// Has the topics, partition counts, settings and ACLs of a mirror follow its source; see `TopicPlan`.
+final class TopicFollower {
+    let source: SourceCluster
+    private let target: TargetCluster
+    private(set) var problems: [String] = []
+    private(set) var notes: [String] = []
+    /// The start of the last round that found nothing to do.
+    private(set) var completeTime: Duration?
+    private(set) lazy var loop = MirrorLoop(target.core.lane) { [unowned self] in compare($0) }
+
+    /// After so many updates there is a pause, in which those of operators get through.
+    private static let updatesPerRound = 100
+    private static let problemLimit = 10
+    /// One broker of the source may be down.
+    private static let attemptCount = 2
+
+    init(_ mirror: MirrorImage, _ target: TargetCluster) {
+        self.target = target
+        source = SourceCluster(mirror, target.broker)
+    }
+
+    func end() {
+        loop.end()
+        source.close()
+    }
+
+    private func compare(_ finish: @escaping MirrorLoop.Finish) {
+        let start = target.core.monotonicTime
+        source.describe(nil, attempts: Self.attemptCount) { [self] result in
+            guard let view = target.view else { return finish(nil) }
+            let setting =
+                view.isDraining
+                ? BrokerSettings.mirrorOffsetsMilliseconds : BrokerSettings.mirrorMetadataMilliseconds
+            let pause = Int64(target.core.settings[setting])
+            planTopics(view, result) { [self] plan in
+                notes = plan.notes
+                if plan.updates.isEmpty, plan.problems.isEmpty { completeTime = start }
+                send(
+                    plan.updates[...], revision: view.mirror.revision, left: Self.updatesPerRound,
+                    plan.problems
+                ) { finish(pause) }
+            }
+        }
+    }
+
+    private func planTopics(
+        _ view: MirrorView, _ result: Result<SourceView, MirrorFailure>, _ done: @escaping (TopicPlan) -> Void
+    ) {
+        var plan = TopicPlan(view)
+        if case .failure(let failure) = result { plan.problems = [failure.description] }
+        guard case .success(let found) = result else { return done(plan) }
+        let resources = TopicPlan.topics(of: view, found).map {
+            DescribeConfigsRequest.DescribeConfigsResource(
+                resourceType: ConfigurationResourceType.topic.rawValue, resourceName: $0,
+                configurationKeys: TopicPlan.followedSettings)
+        }
+        source.ask(DescribeConfigsRequest(resources: resources), 1...4, of: nil) { [self] result in
+            if case .failure(let failure) = result, failure.code != .unsupportedVersion {
+                plan.problems = [failure.description]
+                return done(plan)
+            }
+            let defaults = TopicSettingValues(broker: target.core.settings, own: [:], replicationFactor: 1)
+            plan.addTopics(found, try? result.get().body, target.core.metadata, defaults: defaults.text)
+            if view.mirror[.acls] == "false" { done(plan) } else { planRules(plan, done) }
+        }
+    }
+
+    private func planRules(_ topics: TopicPlan, _ done: @escaping (TopicPlan) -> Void) {
+        let all = AccessControlCode.any
+        let request = DescribeACLsRequest(
+            resourceTypeFilter: all, resourceNameFilter: nil, patternTypeFilter: all, principalFilter: nil,
+            hostFilter: nil,
+            operation: all, permissionType: all)
+        source.ask(request, 1...3, of: nil) { [self] result in
+            var plan = topics
+            switch result.map(\.body) {
+            case .success(let rules) where rules.errorCode == .none:
+                plan.addRules(rules, target.core.metadata)
+            case .success(let rules) where rules.errorCode != .securityDisabled:
+                plan.problems.append(
+                    "the source hides its ACLs (\(rules.errorCode.name)); allow that, or use --acls false"
+                )
+            case .failure(let failure) where failure.code != .unsupportedVersion:
+                plan.problems.append(failure.description)
+            default: break
+            }
+            done(plan)
+        }
+    }
+
+    private func send(
+        _ updates: ArraySlice<UpdateMirrorRequest>, revision: Int64, left: Int, _ found: [String],
+        _ done: @escaping () -> Void
+    ) {
+        guard var update = updates.first, left > 0 else {
+            for problem in found.prefix(Self.problemLimit) where problems.isEmpty {
+                target.core.logger.log(
+                    .warn, "mirror cannot follow its source",
+                    [LogField("mirror", target.name), LogField("reason", problem)])
+            }
+            problems = found.prefix(Self.problemLimit).map { MirrorFailure($0).description }
+            return done()
+        }
+        update.revision = revision
+        let subject = update.topics.first.map { "topic \($0.name)" } ?? "ACLs"
+        target.update(update) { [self] result in
+            // In a turn of its own, because refusals can come at once and would fill the stack.
+            target.core.lane.schedule(afterMilliseconds: 0) { [self] in
+                switch result {
+                case .success(let next):
+                    send(updates.dropFirst(), revision: next, left: left - 1, found, done)
+                case .failure(let refusal)
+                where refusal.code == .invalidUpdateVersion || refusal.isAboutLeadership: done()
+                case .failure(let refusal):
+                    send(
+                        updates.dropFirst(), revision: revision, left: left,
+                        found + ["\(subject): \(refusal.message)"], done)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+import Base
+internal import ClusterMetadata
+import DMQClient
+public import KafkaProtocol
+internal import Mirror
+public import RecordFormat
+import SystemIO
+
+/// Makes the former source of a promoted mirror follow: makes its topics read-only, saves the records that
+/// only it has, and cuts them off. The stages of its topics tell a second run where to go on.
+public struct MirrorReversal {
+    /// Records that the former source gives up.
+    public struct Cut: Sendable {
+        public let partition: TopicPartition
+        public let offsets: Range<Offset>
+        /// Nil in a dry run.
+        public let path: String?
+    }
+
+    private let promoted: MirrorControl
+    private let former: MirrorControl
+    private let status: MirrorStatus
+    private let limit: Duration
+
+    private static let advice = "run the command again to go on"
+
+    /// - Parameters:
+    ///   - status: of the promoted mirror.
+    ///   - limit: for each wait.
+    public init(_ promoted: MirrorControl, _ status: MirrorStatus, former: MirrorControl, limit: Duration) {
+        self.promoted = promoted
+        self.status = status
+        self.former = former
+        self.limit = limit
+    }
+
+    /// - Parameters:
+    ///   - access: the options by which the former source reaches the promoted cluster.
+    ///   - folder: for the records that are cut; nil for a dry run.
+    public func run(access: [ManageMirrorRequest.Option], folder: String?, report: (Cut) throws -> Void)
+        async throws
+    {
+        let topics = try await sharedTopics()
+        // A folder that cannot be made must not leave the topics read-only.
+        if let folder { try StoredBatches.makeFolder(folder) }
+        let folder = folder.map { "\($0)/\(status.name)-\(generation)" }
+        if let folder { try StoredBatches.makeFolder(folder) }
+        var known = try await former.perform(
+            .adopt, options: try await reversedOptions() + access,
+            topics: topics.map { .init(name: $0.name) }, isDryRun: folder == nil)
+        if folder != nil {
+            known = try await former.wait(atMost: limit, advice: Self.advice) { status in
+                let fenced = status.topics.filter { $0.stage == MirrorStage.fenced.rawValue }
+                return status.state != MirrorState.promoted.rawValue
+                    && fenced.flatMap(\.partitions).allSatisfy { $0.endOffset >= .zero }
+            }
+        }
+        for topic in topics {
+            let stage = known?.topics.first { $0.name == topic.name }.flatMap {
+                MirrorStage(rawValue: $0.stage)
+            }
+            if stage == .cutting || stage?.follows == true { continue }
+            let order = try await prepareCut(topic, folder, report)
+            if folder != nil { try await former.perform(.cut, topics: [order]) }
+        }
+        if folder == nil { return }
+        _ = try await former.wait(atMost: limit, advice: Self.advice) {
+            $0.state != MirrorState.reversing.rawValue && $0.blockers.isEmpty
+        }
+    }
+
+    /// The promoted topics as the former source has them. Those that it lacks are copied like new ones.
+    private func sharedTopics() async throws -> [TopicDescription] {
+        let cluster = try await Admin(former.client).describeCluster().clusterID
+        guard cluster == status[.sourceClusterID] ?? cluster else {
+            throw CommandFailure(
+                "cluster \(cluster) is not the former source; create a new mirror there instead")
+        }
+        let all = try await Admin(former.client).describeTopics()
+        return try status.topics.compactMap { topic in
+            guard let found = try all[topic.name]?.get() else { return nil }
+            guard found.id == topic.sourceTopicID || topic.sourceTopicID == .none else {
+                throw CommandFailure(
+                    "topic \(topic.name) was created again at the former source; delete it there")
+            }
+            return found
+        }
+    }
+
+    /// The number of this reversal.
+    private var generation: Int64 { (Int64(status[.generation] ?? "") ?? 0).addingSaturated(1) }
+
+    private func reversedOptions() async throws -> [ManageMirrorRequest.Option] {
+        var values = Dictionary(status.options.map { ($0.name, $0.value) }) { first, _ in first }
+        values[MirrorImage.Key.generation.rawValue] = "\(generation)"
+        values[MirrorImage.Key.sourceClusterID.rawValue] = try await Admin(promoted.client).describeCluster()
+            .clusterID
+        return values.map { .init(name: $0.key, value: $0.value) }
+    }
+
+    private func prepareCut(_ topic: TopicDescription, _ folder: String?, _ report: (Cut) throws -> Void)
+        async throws -> ManageMirrorRequest.Topic
+    {
+        let partitions = topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partition) }
+        let (own, other) = (
+            try await logs(partitions, former.client), try await logs(partitions, promoted.client)
+        )
+        let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
+        let policy = try await Admin(former.client).describeSettings(
+            of: .topic(topic.name), names: ["cleanup.policy"])
+        var order = ManageMirrorRequest.Topic(name: topic.name)
+        for (index, log) in own.enumerated() {
+            let end = log.offsets.upperBound
+            var cut = try await log.commonEnd(
+                with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
+            let lost = max(cut, log.offsets.lowerBound)..<end
+            if !lost.isEmpty {
+                var path: String?
+                if let folder { path = try await log.save(lost, in: folder) }
+                try report(Cut(partition: log.partition, offsets: lost, path: path))
+                // Compaction may have removed earlier values in favour of those that are cut.
+                if policy.first?.value?.contains("compact") == true { cut = .zero }
+            }
+            order.cutOffsets.append(cut.rawValue)
+            order.endOffsets.append(end.rawValue)
+        }
+        return order
+    }
+
+    private func logs(_ partitions: [TopicPartition], _ client: Client) async throws -> [StoredBatches] {
+        let starts = try await client.offsets(partitions, .earliest)
+        let ends = try await client.offsets(partitions, .latest)
+        return try partitions.map { partition in
+            guard let start = starts[partition]?.offset, let end = ends[partition]?.offset, start <= end
+            else {
+                throw CommandFailure("the offsets of \(partition) are not available; \(Self.advice)")
+            }
+            return StoredBatches(client: client, partition: partition, offsets: start..<end, limit: limit)
+        }
+    }
+}

@@ -1,0 +1,114 @@
+internal import Base
+public import ClusterMetadata
+internal import ClusterRules
+public import KafkaProtocol
+internal import RecordFormat
+
+/// The updates that make the topics, partitions, settings and ACLs of a mirror follow its source.
+public struct TopicPlan: Sendable {
+    /// One for each topic, so that a refused one holds up no other.
+    public private(set) var updates: [UpdateMirrorRequest] = []
+    public var problems: [String] = []
+    public private(set) var notes: [String] = []
+    private let view: MirrorView
+
+    /// The settings that decide which records a topic keeps and accepts. They follow even where the source's
+    /// topic has them from its brokers.
+    private static let essentialSettings = [
+        "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
+        "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
+    ]
+    /// Settings about replicas, durability and tiering are missing here: each cluster has its own.
+    public static let followedSettings =
+        essentialSettings + [
+            "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes",
+            "min.cleanable.dirty.ratio", "compression.type", "compression.gzip.level",
+            "compression.lz4.level",
+            "compression.zstd.level", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+        ]
+    /// `configSource` of a value that is set for the topic.
+    private static let topicSource: Int8 = 1
+
+    public init(_ view: MirrorView) { self.view = view }
+
+    static func conflict(_ names: [String]) -> String {
+        "this cluster has its own \(shortList(names, limit: 5)); delete them, or use --exclude-topic"
+    }
+
+    /// The topics whose settings the plan needs: those that follow, and new ones.
+    public static func topics(of view: MirrorView, _ source: SourceView) -> [String] {
+        let own = view.topics.filter {
+            $0.stage.follows && source.topics[$0.name]?.replaces($0.state.sourceID) == false
+        }
+        return NameSet(view.mirror.selection(in: source)).subtracting(view.topics.map(\.name)).union(
+            own.map(\.name)
+        ).sorted()
+    }
+
+    /// - Parameters:
+    ///   - settings: nil if the source has no DescribeConfigs.
+    ///   - defaults: the value of a setting for topics of this cluster that do not set it.
+    public mutating func addTopics(
+        _ source: SourceView, _ settings: DescribeConfigsResponse?, _ metadata: MetadataImage,
+        defaults: (String) -> String?
+    ) {
+        if settings == nil {
+            notes.append("the source does not tell settings; topics have this cluster's defaults")
+        }
+        let results = NameDictionary((settings?.results ?? []).map { ($0.resourceName, $0) }) { first, _ in
+            first
+        }
+        let own = NameDictionary(uniqueKeysWithValues: view.topics.map { ($0.name, $0) })
+        var (taken, unread): ([String], [String]) = ([], [])
+        for name in Self.topics(of: view, source) {
+            guard let original = source.topics[name], original.partitionCount > 0 else { continue }
+            if own[name] == nil, metadata.topics[name] != nil {
+                taken.append(name)
+                continue
+            }
+            var change = own[name]?.change() ?? UpdateMirrorRequest.Topic(name: name)
+            if let result = results[name], result.errorCode == .none {
+                change.settings = Self.differences(result, metadata.configurations[.topic(name)], defaults)
+            } else if settings != nil {
+                // With this cluster's retention, a new topic might delete what the source keeps.
+                unread.append("\(name) (\(results[name]?.errorCode.name ?? "no answer"))")
+                if own[name] == nil { continue }
+            }
+            if own[name] == nil {
+                change.join(
+                    view.mirror.name, stage: view.mirror.phase == .promoting ? .draining : .following,
+                    sourceID: original.id)
+            }
+            change.partitionCount = Int32(clamping: original.partitionCount)
+            if original.partitionCount > own[name]?.numbers.count ?? 0 || !change.settings.isEmpty {
+                updates.append(view.update([change]))
+            }
+        }
+        if !taken.isEmpty { problems.append(Self.conflict(taken)) }
+        if !unread.isEmpty {
+            problems.append("the source does not tell the settings of \(shortList(unread, limit: 5))")
+        }
+        if own.isEmpty, updates.isEmpty, problems.isEmpty { notes.append("no topic of the source matches") }
+    }
+
+    private static func differences(
+        _ result: DescribeConfigsResponse.DescribeConfigsResult, _ present: [String: String],
+        _ defaults: (String) -> String?
+    ) -> [UpdateMirrorRequest.Setting] {
+        var changes: [UpdateMirrorRequest.Setting] = []
+        for setting in result.configs where followedSettings.contains(setting.name) {
+            let isNeeded =
+                setting.configSource == topicSource
+                || (essentialSettings.contains(setting.name) && setting.value != defaults(setting.name))
+            let wanted = isNeeded ? setting.value : nil
+            if wanted != present[setting.name] { changes.append(.init(name: setting.name, value: wanted)) }
+        }
+        return changes
+    }
+
+    /// Adds the changes of ACLs. They come first, so that a new topic is never without its rules.
+    public mutating func addRules(_ source: DescribeACLsResponse, _ metadata: MetadataImage) {
+        let new = updates.flatMap(\.topics).map(\.name)
+        if let update = RulePlan(view, adding: new, metadata).update(source) { updates.insert(update, at: 0) }
+    }
+}

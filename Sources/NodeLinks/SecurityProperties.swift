@@ -1,0 +1,96 @@
+public import Security
+public import SystemIO
+
+/// A client property that cannot be used.
+public enum SecurityPropertyError: Error, Sendable, CustomStringConvertible {
+    case configuration(setting: String, value: String, reason: String)
+    case tls(TLSConfigurationError)
+
+    public var description: String {
+        switch self {
+        case .configuration(let setting, let value, let reason): "\(setting)=\(value): \(reason)"
+        case .tls(let error): "\(error)"
+        }
+    }
+}
+
+/// The client properties for TLS and SASL, under the names of Kafka's clients and of librdkafka.
+public struct SecurityProperties: Sendable {
+    private let values: [String: String]
+
+    /// All names but those of `TLSProperties`.
+    public static let loginNames =
+        [
+            "security.protocol", "sasl.mechanism", "sasl.mechanisms", "sasl.jaas.config", "sasl.username",
+            "sasl.password",
+        ] + tokenNames
+
+    public init(_ values: [String: String]) { self.values = values }
+
+    /// The value of the first of these names that has one.
+    public func text(_ names: String...) -> String? {
+        names.lazy.compactMap { values[$0] }.first { !$0.isEmpty }
+    }
+
+    /// In capitals.
+    private func securityProtocol() throws(SecurityPropertyError) -> String {
+        let hasUser =
+            text("sasl.username", "sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url") != nil
+        let spoken =
+            text("security.protocol")?.uppercased() ?? (hasUser ? "SASL_PLAINTEXT" : "PLAINTEXT")
+        guard ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(spoken) else {
+            throw .configuration(
+                setting: "security.protocol", value: spoken,
+                reason: "it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+        }
+        return spoken
+    }
+
+    /// Keys and certificates; nil for a listener without TLS.
+    public func tls() throws(SecurityPropertyError) -> TLSKeys? {
+        guard try securityProtocol().hasSuffix("SSL") else { return nil }
+        let names = Set(TLSProperties.clientNames)
+        var properties: [String: TLSProperties.Value] = [:]
+        for (name, text) in values where names.contains(name) {
+            properties[name] = .init(name: name, text: text)
+        }
+        do throws(TLSConfigurationError) {
+            return TLSKeys(try TLSContext.client(try TLSProperties(properties).configuration()))
+        } catch {
+            throw .tls(error)
+        }
+    }
+
+    /// The credentials; nil for a listener without SASL.
+    public func login() throws(SecurityPropertyError) -> SaslLogin? {
+        let user = text("sasl.username")
+        let jaas = text("sasl.jaas.config")
+        let spoken = try securityProtocol()
+        if !spoken.hasPrefix("SASL") { return nil }
+        let name = text("sasl.mechanism", "sasl.mechanisms")?.uppercased() ?? ScramMechanism.sha256.name
+        if name == SaslMechanism.bearer.name { return try tokenLogin() }
+        guard let mechanism = SaslMechanism(name: name) else {
+            let all = SaslMechanism.allCases.map(\.name).joined(separator: ", ")
+            throw .configuration(setting: "sasl.mechanism", value: name, reason: "it must be one of \(all)")
+        }
+        var found: (user: String, password: String)?
+        var usesDelegationToken = false
+        if let jaas {
+            do throws(JAASError) {
+                let configuration = try JAASConfiguration(parsing: jaas)
+                found = configuration.login
+                usesDelegationToken = configuration.usesDelegationToken
+            } catch {
+                throw .configuration(setting: "sasl.jaas.config", value: "...", reason: "\(error)")
+            }
+        }
+        guard let user = user ?? found?.user, let password = text("sasl.password") ?? found?.password else {
+            throw .configuration(
+                setting: "security.protocol", value: spoken,
+                reason:
+                    "user or password are missing; set sasl.username and sasl.password, or sasl.jaas.config")
+        }
+        return SaslLogin(
+            mechanism, user: user, password: password, usesDelegationToken: usesDelegationToken)
+    }
+}

@@ -1,0 +1,112 @@
+import Base
+internal import ClusterMetadata
+internal import ClusterTools
+internal import CommandLineKit
+import DMQClient
+internal import KafkaProtocol
+import RecordFormat
+internal import TextFormats
+
+/// The subcommands of `dmq mirror` that change something.
+struct MirrorRun {
+    let command: ParsedCommand
+    let mirror: MirrorControl
+    let output: Output
+
+    var report: MirrorReport { MirrorReport(output: output, isJSON: command.flag("json")) }
+
+    private func confirm(_ participle: String) throws {
+        guard report.isJSON else {
+            return try output.line("mirror \(mirror.name) \(command.outcome(participle))")
+        }
+        try output.json { json in
+            json.field("mirror", mirror.name)
+            json.field("outcome", command.outcome(participle))
+        }
+    }
+
+    func change(
+        _ operation: MirrorOperation, _ participle: String, _ options: [ManageMirrorRequest.Option] = []
+    ) async throws {
+        try await mirror.perform(operation, options: options, isDryRun: command.isDryRun)
+        try confirm(participle)
+    }
+
+    func create(_ options: [ManageMirrorRequest.Option]) async throws {
+        let topics = try await mirror.perform(.create, options: options, isDryRun: true)?.topics ?? []
+        if !command.isDryRun { try await mirror.perform(.create, options: options) }
+        try output.list(
+            topics, asJSON: report.isJSON,
+            [
+                .text("topic", "topic") { $0.name },
+                .number("partitions", "partitionCount") { $0.partitionCount },
+            ])
+        try confirm("created")
+        if topics.isEmpty {
+            Program.complain("no topic that the mirror may describe matches yet; patterns have * and ?")
+        }
+    }
+
+    func promote(_ operation: MirrorOperation, topics: [String]) async throws {
+        func chosen(_ status: MirrorStatus) -> [ManageMirrorResponse.Topic] {
+            status.topics.filter { topics.isEmpty || topics.contains($0.name) }
+        }
+        try await mirror.perform(
+            operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
+        var status = try await mirror.describe()
+        if !command.isDryRun {
+            var told = NameSet()
+            let advice =
+                "the brokers go on" + (operation == .promote ? " until dmq mirror resume \(mirror.name)" : "")
+            status = try await mirror.wait(atMost: command.duration("wait"), advice: advice) { status in
+                // Beyond a few reasons, only the names of partitions and groups vary.
+                for reason in status.blockers where told.count < 10 && told.insert(reason).inserted {
+                    Program.complain("waiting: \(reason)")
+                }
+                if topics.isEmpty, status.state != MirrorState.promoted.rawValue { return false }
+                return status.blockers.isEmpty
+                    && chosen(status).allSatisfy { $0.stage == MirrorStage.promoted.rawValue }
+            }
+        }
+        status.topics = chosen(status)
+        try report.ends(status, isFailover: operation == .failOver, isDryRun: command.isDryRun)
+    }
+
+    func reverse() async throws {
+        let status = try await mirror.describe()
+        guard status.state == MirrorState.promoted.rawValue else {
+            throw CommandFailure("mirror \(mirror.name) is \(status.state); promote it or fail over first")
+        }
+        let brokers = try await Admin(mirror.client).describeCluster().brokers.map { "\($0.endpoint)" }
+            .sorted()
+        var access = MirrorControl.options(try properties("source-config"))
+        access.append(
+            .init(
+                name: MirrorImage.Key.source.rawValue,
+                value: command.textIfGiven("source") ?? brokers.joined(separator: ",")))
+        let address = command.textIfGiven("old-source") ?? status.source
+        var configuration = try properties("old-source-config").configuration(
+            bootstrapServers: address.split(separator: ",").map(String.init),
+            clientID: command.text("client-id"))
+        configuration.apiMilliseconds = max(1, command.duration("timeout").wholeMilliseconds)
+        let former = try Client(configuration)
+        let reversal = MirrorReversal(
+            mirror, status, former: MirrorControl(mirror.name, former), limit: command.duration("wait"))
+        do {
+            try await reversal.run(
+                access: access, folder: command.isDryRun ? nil : command.text("save"), report: report.cut)
+            await former.close()
+        } catch {
+            await former.close()
+            guard case ClientError.link(.unsupportedAPI) = error else { throw error }
+            throw CommandFailure("\(address) cannot follow: it is Kafka, or a release of dmq without mirrors")
+        }
+        try confirm("reversed, with \(address) as its target")
+    }
+
+    private func properties(_ option: String) throws -> ClientProperties {
+        var properties = ClientProperties()
+        if let path = command.textIfGiven(option) { try properties.read(file: path) }
+        return properties
+    }
+}

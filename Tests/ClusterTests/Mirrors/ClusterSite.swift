@@ -1,0 +1,147 @@
+import Base
+import ClusterMetadata
+import KafkaProtocol
+import Mirror
+import NodeLinks
+import RecordFormat
+import SystemIO
+
+@testable import Broker
+
+/// One of two simulated clusters, as a client sees it. Each call runs the simulation until it has an answer.
+struct ClusterSite {
+    struct Failure: Error, CustomStringConvertible { let description: String }
+
+    let servers: [SimulatedServer]
+    let client: SimulatedClient
+
+    static let mirrorName = "m"
+    private static let topic = ClusterSimulation.topic
+    var simulation: ClusterSimulation { client.simulation }
+    var addresses: String { servers.map { "\($0.address)" }.joined(separator: ",") }
+
+    /// As the node with the newest metadata has it.
+    var mirror: MirrorView? {
+        let newest = servers.compactMap(\.node?.host).max { $0.committedOffset < $1.committedOffset }
+        return newest.flatMap { MirrorView(Self.mirrorName, in: $0.image) }
+    }
+
+    /// Asks random nodes in the background until `accept` is content.
+    func keepAsking<Request: RequestMessage>(
+        _ request: Request, _ version: Int16, of node: Int32? = nil,
+        _ accept: @escaping (Answer<Request.Response>) -> Bool
+    ) {
+        let chosen = node ?? servers[Int(client.random.next() % UInt64(servers.count))].id
+        client.ask(request, version...version, of: chosen, milliseconds: 2_000) { answer in
+            if let answer, accept(answer) { return }
+            client.later(5...30) { keepAsking(request, version, of: node, accept) }
+        }
+    }
+
+    func call<Request: RequestMessage, Value>(
+        _ request: Request, _ version: Int16, of node: Int32? = nil,
+        _ read: @escaping (Answer<Request.Response>) -> Value?
+    ) throws -> Value {
+        var (value, last): (Value?, Request.Response?) = (nil, nil)
+        client.process.run {
+            keepAsking(request, version, of: node) { answer in
+                (value, last) = (read(answer), answer.body)
+                return value != nil
+            }
+        }
+        simulation.expect({ "an answer other than \(String(describing: last))" }) { value != nil }
+        guard let value else { throw Failure(description: "no answer") }
+        return value
+    }
+
+    static func request(_ operation: MirrorOperation, from source: ClusterSite? = nil) -> ManageMirrorRequest
+    {
+        var request = ManageMirrorRequest(
+            operation: operation.rawValue, name: mirrorName, includesPartitions: true)
+        if let source {
+            request.options = [
+                .init(name: "source", value: source.addresses), .init(name: "topics", value: topic),
+            ]
+        }
+        return request
+    }
+
+    func order(_ request: ManageMirrorRequest) throws { _ = try call(request, 0) { $0.body.mirrors.first } }
+
+    /// - Returns: the ends of the partitions when the topic is in that stage.
+    @discardableResult
+    func awaitStage(_ stage: MirrorStage) throws -> [Offset] {
+        try call(Self.request(.describe), 0) { answer -> [Offset]? in
+            guard let status = answer.body.mirrors.first, status.blockers.isEmpty,
+                let topic = status.topics.first,
+                topic.stage == stage.rawValue, topic.partitions.allSatisfy({ $0.endOffset >= .zero })
+            else { return nil }
+            return topic.partitions.map(\.endOffset)
+        }
+    }
+
+    /// - Parameter end: -1 for the latest offset, -2 for the earliest.
+    func offset(_ end: Int64, _ partition: Int32, isCommitted: Bool = false) throws -> Offset {
+        let request = ListOffsetsRequest(
+            replicaID: -1, isolationLevel: isCommitted ? 1 : 0,
+            topics: [.init(name: Self.topic, partitions: [.init(partitionIndex: partition, timestamp: end)])])
+        return try call(request, 7) {
+            $0.body.topics.first?.partitions.first { $0.errorCode == .none }?.offset
+        }
+    }
+
+    /// The batches of one replica, or of any, without their leader epochs.
+    func batches(_ partition: Int32, _ offsets: Range<Offset>, at node: Int32? = nil) throws
+        -> [RecordBatchHeader]
+    {
+        var all: [RecordBatchHeader] = []
+        while case let next = all.last?.nextOffset ?? offsets.lowerBound, next < offsets.upperBound {
+            let asked = FetchRequest.FetchPartition(
+                partition: partition, fetchOffset: next, partitionMaxBytes: 1 << 20)
+            all += try call(
+                FetchRequest(topics: [.init(topic: Self.topic, partitions: [asked])]), 12, of: node,
+                Self.headers)
+        }
+        return all.filter { $0.baseOffset < offsets.upperBound }
+    }
+
+    private static func headers(_ answer: Answer<FetchResponse>) -> [RecordBatchHeader]? {
+        guard let range = answer.body.responses.first?.partitions.first?.records?.range else { return nil }
+        var (found, position): ([RecordBatchHeader], Int) = ([], 0)
+        let frame = answer.frame
+        while var header = try? PartitionCopy.wholeBatch(in: frame.bytes.extracting(range), at: position) {
+            position += header.byteCount
+            header.partitionLeaderEpoch = .none
+            found.append(header)
+        }
+        return found.isEmpty ? nil : found
+    }
+
+    /// Of the group of `GroupMember`.
+    func committedOffsets() throws -> [Offset] {
+        _ = try call(FindCoordinatorRequest(key: "readers"), 3) { $0.body.errorCode == .none ? true : nil }
+        let request = OffsetFetchRequest(
+            groupID: "readers", topics: [.init(name: Self.topic, partitionIndexes: [0, 1, 2])])
+        return try call(request, 7) {
+            $0.body.errorCode == .none ? $0.body.topics.first?.partitions.map(\.committedOffset) : nil
+        }
+    }
+
+    /// Writes the first batch of a producer to partition 0.
+    func write(as producer: Int64) throws -> (code: ErrorCode, offset: Offset) {
+        let batch = try SentBatch(
+            partition: 0, records: [0], valueByteCount: 10, timestamp: client.now,
+            producerID: ProducerID(producer), epoch: ProducerEpoch(0), sequence: 0)
+        let request = ProduceRequest(
+            acks: -1, timeoutMilliseconds: 400,
+            topicData: [
+                .init(name: Self.topic, partitionData: [.init(index: 0, records: .inline(batch.bytes))])
+            ])
+        return try call(request, 9) { answer -> (code: ErrorCode, offset: Offset)? in
+            guard let part = answer.body.responses.first?.partitionResponses.first,
+                !part.errorCode.isRetriable
+            else { return nil }
+            return (part.errorCode, part.baseOffset)
+        }
+    }
+}
