@@ -7,6 +7,7 @@
 //   "topic:ID"     a `MirroredTopic.Key`  see there
 //                  "end.PARTITION"        a `MirrorEnd`: four decimal numbers with spaces between them
 //                  "stop.PARTITION"       why the partition is not copied any more
+//                  "gaps.PARTITION"       the source's end when it stopped; `resume` accepts gaps below it
 //   "cluster"      "shared.producer.ids"  the next producer ID when the first mirror was created
 
 internal import Base
@@ -105,7 +106,7 @@ public struct MirroredTopic: Equatable, Sendable {
         case mirror
         case stage
         case sourceID = "source.id"
-        /// When a former source began to follow, in milliseconds since the Unix epoch.
+        /// When the topic began to follow, in milliseconds since the Unix epoch.
         case since
     }
 
@@ -125,6 +126,14 @@ public struct MirroredTopic: Equatable, Sendable {
 
     /// The name of the reason for which a partition has stopped.
     public static func stopKey(_ partition: Int32) -> String { "stop.\(partition)" }
+
+    /// The name of the offset below which a partition may miss deletions.
+    public static func gapsKey(_ partition: Int32) -> String { "gaps.\(partition)" }
+
+    /// An operator has accepted that deletions below this offset may be missing.
+    public func acceptedGapEnd(of partition: Int32) -> Offset {
+        Offset(values[Self.gapsKey(partition)].flatMap { Int64($0) } ?? 0)
+    }
 
     /// Meaningful in the stages `cutting`, `aborting` and `promoted`.
     public func end(of partition: Int32) -> MirrorEnd? {

@@ -55,12 +55,13 @@ public struct MirrorReversal {
                     && fenced.flatMap(\.partitions).allSatisfy { $0.endOffset >= .zero }
             }
         }
+        let groups = folder == nil ? nil : try await CommittedOffsets(former.client)
         for topic in topics {
             let stage = known?.topics.first { $0.name == topic.name }.flatMap {
                 MirrorStage(rawValue: $0.stage)
             }
             if stage == .cutting || stage?.follows == true { continue }
-            let order = try await prepareCut(topic, folder, report)
+            let order = try await prepareCut(topic, folder, groups, report)
             if folder != nil { try await former.perform(.cut, topics: [order]) }
         }
         if folder == nil { return }
@@ -98,7 +99,10 @@ public struct MirrorReversal {
         return values.map { .init(name: $0.key, value: $0.value) }
     }
 
-    private func prepareCut(_ topic: TopicDescription, _ folder: String?, _ report: (Cut) throws -> Void)
+    private func prepareCut(
+        _ topic: TopicDescription, _ folder: String?, _ groups: CommittedOffsets?,
+        _ report: (Cut) throws -> Void
+    )
         async throws -> ManageMirrorRequest.Topic
     {
         let partitions = topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partition) }
@@ -113,6 +117,7 @@ public struct MirrorReversal {
             let end = log.offsets.upperBound
             var cut = try await log.commonEnd(
                 with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
+            try await groups?.limit(log.partition, to: cut)
             let lost = max(cut, log.offsets.lowerBound)..<end
             if !lost.isEmpty {
                 var path: String?

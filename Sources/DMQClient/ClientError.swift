@@ -231,7 +231,7 @@ public enum ClientError: Error, Sendable, CustomStringConvertible {
     }
 
     /// Whether a later attempt may succeed.
-    var isRetriable: Bool {
+    package var isRetriable: Bool {
         switch self {
         case .link(let error): error.isRetriable
         case .refused(_, _, _, let code, _): code.isRetriable

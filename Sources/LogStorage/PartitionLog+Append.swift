@@ -135,11 +135,14 @@ extension PartitionLog {
         commit.wave.isAppending = true
         let summary = try checkFromLeader(batches, leaderEpoch: leaderEpoch)
         try inheritPurge(gapEnd: summary.gapEnd, leaderHighWatermark: leaderHighWatermark)
-        if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount {
+        if summary.batchCount == 1 || batches.byteCount <= configuration.segmentByteCount,
+            isInReach(summary.lastOffset)
+        {
             return try append(batches, summary, durably: durably)
         }
         var start = 0
         while start < batches.byteCount {
+            try bridgeGap(before: try header(of: batches, at: start, index: 0), durably: durably)
             let (end, summary) = try segmentful(of: batches, from: start)
             let lower = batches.range.lowerBound
             _ = try append(
@@ -158,6 +161,7 @@ extension PartitionLog {
         while end < batches.byteCount {
             let header = try header(of: batches, at: end, index: summary.batchCount)
             if end > start, end + header.byteCount - start > configuration.segmentByteCount { break }
+            if end > start, !isInReach(header.lastOffset) { break }
             summary.note(header)
             end += header.byteCount
         }

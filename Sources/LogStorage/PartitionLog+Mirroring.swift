@@ -8,6 +8,7 @@ extension PartitionLog {
     /// IDs below `limit`. A local producer with such an ID would otherwise be fenced, or have its batch taken
     /// for a retry.
     public func forgetProducers(below limit: Int64, before offset: Offset) {
+        forgottenProducers = (limit, offset)
         producers.forget(below: limit, before: offset)
     }
 }

@@ -71,6 +71,7 @@ extension PartitionLog {
             segments: segments, logStartOffset: min(logStartOffset, checkpointedLogStartOffset),
             endOffset: endOffset)
         producers = built.producers
+        if let (limit, offset) = forgottenProducers { producers.forget(below: limit, before: offset) }
         snapshotOffset = built.snapshotOffset
         producers.onHighWatermarkUpdated(highWatermark)
     }

@@ -113,6 +113,8 @@ public final class PartitionLog {
     /// The number of times since the log was opened that compaction has removed expired tombstones or
     /// transaction markers from a segment.
     public internal(set) var purgeCount = 0
+    /// The arguments of `forgetProducers`, which apply again when the producer state is rebuilt.
+    var forgottenProducers: (limit: Int64, offset: Offset)?
 
     /// The first offset that `read` may be asked for.
     public internal(set) var logStartOffset: Offset { didSet { updateEarliestOffset() } }

@@ -6,6 +6,8 @@ public struct CopyLag: Sendable {
     /// The source's high watermark when it last answered; -1 before that.
     public private(set) var sourceEnd = Offset(-1)
     private var completeTime: Duration
+    /// Whether the copy has reached any end of the source. Until then the lag may be greater than `age`.
+    public private(set) var isMeasured = false
     /// An earlier end of the source. It stays until it is reached, since a busy source is always ahead.
     private var mark: (end: Offset, time: Duration)?
 
@@ -16,11 +18,11 @@ public struct CopyLag: Sendable {
     public mutating func noteEnds(source: Offset, copy: Offset, at time: Duration) {
         sourceEnd = source
         if let reached = mark, copy >= reached.end {
-            completeTime = reached.time
+            (completeTime, isMeasured) = (reached.time, true)
             mark = nil
         }
         if copy >= source {
-            completeTime = time
+            (completeTime, isMeasured) = (time, true)
             mark = nil
         } else if mark == nil {
             mark = (source, time)

@@ -1,7 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 public import KafkaProtocol
-public import RecordFormat
+internal import RecordFormat
 
 /// The committed offsets of a group at the source.
 public struct SourceGroup: Sendable {

@@ -9,7 +9,8 @@ public import RecordFormat
 // | cutting | following | all in-sync replicas are truncated |
 // | following | draining | `dmq mirror promote` |
 // | draining | stopping | `PromotionWatch` agrees |
-// | fenced, following, draining | stopping | `dmq mirror failover` |
+// | following, draining | stopping | `dmq mirror failover` |
+// | fenced | promoted | `dmq mirror failover`, which calls the reversal off |
 // | stopping | aborting | all in-sync replicas have the same end, which is stored |
 // | aborting | promoted | all in-sync replicas have a marker for each transaction |
 //
@@ -43,6 +44,10 @@ extension MirrorView.Topic {
                 state.stopReason(of: number) == nil
             else { continue }
             change.values.append(.init(name: MirroredTopic.stopKey(number), value: report.reason))
+            if report.reason == PartitionCopy.purgeReason {
+                change.values.append(
+                    .init(name: MirroredTopic.gapsKey(number), value: "\(report.sourceEndOffset)"))
+            }
         }
         return change.values.isEmpty ? nil : change
     }

@@ -35,9 +35,16 @@ public struct PartitionCopy: Sendable {
     private(set) var phase: Phase
     /// The log end offset.
     public private(set) var end: Offset
-    private var last: RecordBatchHeader?
+    public private(set) var last: RecordBatchHeader?
     /// Since when the source has been shorter than the copy.
     private var shorterSince: Duration?
+    /// From this offset on, records that are missing stop the copy, because tombstones and transaction
+    /// markers may be among them. Nil while the source cannot have purged any that the copy needs.
+    public var gapLimit: Offset?
+
+    static let purgeReason =
+        "the copy is more than delete.retention.ms behind a compacted source and may miss deletions; "
+        + "delete the topic here to copy it anew, or accept that with dmq mirror resume"
 
     /// - Parameter last: the batch that ends at `end`, if the log has it.
     public init(end: Offset, last: RecordBatchHeader?) {
@@ -103,6 +110,11 @@ public struct PartitionCopy: Sendable {
             if header.baseOffset >= end {
                 // If the last batch has not come, compaction has removed it.
                 phase = .copying
+                if let gapLimit, let gapEnd = header.gapEnd(after: newest?.nextOffset ?? end),
+                    gapEnd > gapLimit
+                {
+                    return .stop(Self.purgeReason)
+                }
                 newest = header
                 recordCount += Int(header.recordCount)
                 continue
@@ -162,6 +174,12 @@ extension RecordBatchHeader {
         if crc == other.crc { return true }
         return (isRewritten || other.isRewritten) && producerID == other.producerID
             && producerEpoch == other.producerEpoch && baseSequence == other.baseSequence
+    }
+
+    /// The end of the offsets without records before or in this batch; nil if there are none.
+    fileprivate func gapEnd(after previousEnd: Offset) -> Offset? {
+        if recordCount <= lastOffsetDelta { return nextOffset }
+        return baseOffset > previousEnd ? baseOffset : nil
     }
 
     private var isRewritten: Bool { recordCount <= lastOffsetDelta || attributes.hasDeleteHorizon }

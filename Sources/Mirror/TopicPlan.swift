@@ -2,7 +2,7 @@ internal import Base
 public import ClusterMetadata
 internal import ClusterRules
 public import KafkaProtocol
-internal import RecordFormat
+public import RecordFormat
 
 /// The updates that make the topics, partitions, settings and ACLs of a mirror follow its source.
 public struct TopicPlan: Sendable {
@@ -50,7 +50,7 @@ public struct TopicPlan: Sendable {
     ///   - defaults: the value of a setting for topics of this cluster that do not set it.
     public mutating func addTopics(
         _ source: SourceView, _ settings: DescribeConfigsResponse?, _ metadata: MetadataImage,
-        defaults: (String) -> String?
+        now: Timestamp, defaults: (String) -> String?
     ) {
         if settings == nil {
             notes.append("the source does not tell settings; topics have this cluster's defaults")
@@ -78,6 +78,7 @@ public struct TopicPlan: Sendable {
                 change.join(
                     view.mirror.name, stage: view.mirror.phase == .promoting ? .draining : .following,
                     sourceID: original.id)
+                change.set(.since, "\(now)")
             }
             change.partitionCount = Int32(clamping: original.partitionCount)
             if original.partitionCount > own[name]?.numbers.count ?? 0 || !change.settings.isEmpty {

@@ -94,8 +94,14 @@ struct DynamicSettingTests {
         "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
     ]
 
+    /// These need a second cluster; SystemTests/test_mirrors.py changes them while a mirror runs.
+    private static let mirrorPrefix = "dmq.mirror."
+
     private func onPlainNode(_ settings: [SettingDescriptor]) -> [SettingDescriptor] {
-        settings.filter { !Self.ofTiering.contains($0.name) && !Self.withTraffic.contains($0.name) }
+        settings.filter {
+            !Self.ofTiering.contains($0.name) && !Self.withTraffic.contains($0.name)
+                && !$0.name.hasPrefix(Self.mirrorPrefix)
+        }
     }
 
     private static let partition = TopicPartition(topic: "events", partition: 0)

@@ -86,6 +86,33 @@ struct CrashHoleTests {
         #expect(try records(in: batches(of: workload.log)).map(\.offset) == [.zero])
     }
 
+    @Test(
+        "a copy keeps the records behind gaps that are wider than a segment",
+        arguments: [[7_000_000_000], [0, 1 << 31, 3 << 31, 9_000_000_000]] as [[Int64]])
+    func wideGaps(offsets: [Int64]) throws {
+        let workload = try CleanerWorkload(seed: 1)
+        var settings = workload.log.configuration
+        settings.cleanupPolicy = .delete
+        workload.log.updateConfiguration(settings)
+        func copy(_ offsets: [Int64]) throws {
+            var bytes: [UInt8] = []
+            for offset in offsets {
+                var builder = RecordBatchBuilder(
+                    baseOffset: Offset(offset), partitionLeaderEpoch: LeaderEpoch(1))
+                builder.append(timestamp: Timestamp(1000), key: nil, value: nil)
+                bytes += try builder.finish(compressor: Compressor())
+            }
+            _ = try workload.log.appendAsFollower(BufferSlice(IOBuffer(copying: bytes)), durably: true)
+        }
+        try copy(offsets)
+        #expect(throws: LogError.self) { try copy([1 << 60]) }
+        try workload.settle()
+        _ = workload.fixture.disk.crash(&workload.generator)
+        try workload.reopen(recoveryPoint: .zero)
+        #expect(workload.log.damage.isEmpty)
+        #expect(try records(in: batches(of: workload.log)).map(\.offset.rawValue) == offsets)
+    }
+
     @Test("a log that starts in a gap and is truncated there begins anew at its start")
     func truncatedToStartInGap() throws {
         let workload = try CleanerWorkload(seed: 1)

@@ -44,7 +44,13 @@ func unreadSettingFaults(_ files: [ProjectFile], known: Set<String>) -> [Fault] 
     func unread() {
         let idle = idleSettings(Repository.sources)
         #expect(!idle.isEmpty)
-        expectNone(unreadSettingFaults(Repository.sources, known: idle))
+        // The controller cannot import the table, so it reads this one by its key.
+        let byKey = #"["remote.log.delete.on.disable"]"#
+        #expect(
+            Repository.sources.contains {
+                $0.path.hasSuffix("TieringRules.swift") && $0.lines.contains { $0.contains(byKey) }
+            })
+        expectNone(unreadSettingFaults(Repository.sources, known: idle.union(["remoteDeleteOnDisable"])))
     }
 
     @Test("a setting that nothing reads is found")

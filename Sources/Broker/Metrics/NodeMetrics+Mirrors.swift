@@ -37,8 +37,8 @@ extension NodeMetrics {
         var byName: NameDictionary<MirroredTopicSample> = [:]
         for sample in samples {
             for (name, topic) in zip(sample.topicNames, sample.report.topics) {
-                byName[name, default: .init(labels: [("mirror", sample.name), ("topic", name)])].partitions +=
-                    topic.partitions
+                let labels: [MetricLabel] = [("mirror", sample.name), ("topic", name)]
+                byName[name, default: .init(labels: labels)].partitions += topic.partitions
             }
         }
         let topics = byName.sorted { $0.key < $1.key }.map(\.value)

@@ -67,9 +67,7 @@ final class LaneMirror {
         }
         let partition = partitions[place] ?? MirroredPartition(leader, now: core.monotonicTime)
         partitions[place] = partition
-        (partition.stage, partition.sourceID) = (topic.stage, topic.sourceID)
-        if let stored { (partition.stopReason, partition.isStopStored) = (stored, true) }
-        if !partition.stage.follows { partition.trouble = nil }
+        partition.takeState(topic)
         if !partition.stage.follows || stored != nil { partition.fetcher?.remove(partition) }
         if partition.fetcher == nil { routing.wake() }
         if partition.stage.isPassing { upkeep.wake() }
@@ -97,6 +95,8 @@ final class LaneMirror {
     }
 
     // MARK: Finding the source's leaders
+
+    func readSourceMetadata() { routing.wake() }
 
     private var unrouted: [MirroredPartition] {
         for partition in partitions.values where !partition.leader.isLeading { remove(partition.name) }

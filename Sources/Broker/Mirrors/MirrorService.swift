@@ -26,6 +26,12 @@ final class MirrorService: LaneService {
 
     func begin() { supervise() }
 
+    /// A shorter interval applies at once.
+    func settingsChanged() {
+        for mirror in mirrors.values { mirror.readSourceMetadata() }
+        if !supervisors.isEmpty { supervise() }
+    }
+
     func end() {
         hasEnded = true
         for mirror in exchange(&mirrors, with: [:]).values { mirror.end() }

@@ -6,7 +6,9 @@ internal import LogStorage
 internal import Mirror
 internal import RecordFormat
 internal import Replication
+internal import Settings
 internal import SystemIO
+internal import Transport
 
 /// A partition of a mirror that this lane leads, and the changes that the mirror makes to its log.
 final class MirroredPartition {
@@ -28,6 +30,9 @@ final class MirroredPartition {
     var trouble: (reason: String, since: Duration)?
     var stopReason: String?
     var isStopStored = false
+    private var acceptedGapEnd = Offset.zero
+    /// When the topic began to follow, or this log was last seen empty; in milliseconds since the Unix epoch.
+    private var startTime: Int64 = 0
     /// Where the log ended a window ago, and the bytes since then.
     private var window = (end: Offset.zero, byteCount: 0)
 
@@ -41,6 +46,33 @@ final class MirroredPartition {
         self.leader = leader
         name = leader.partition
         lag = CopyLag(now: now)
+    }
+
+    func takeState(_ topic: MirroredTopic) {
+        (stage, sourceID) = (topic.stage, topic.sourceID)
+        acceptedGapEnd = topic.acceptedGapEnd(of: name.partition)
+        startTime = max(startTime, topic.sinceMilliseconds)
+        if let stored = topic.stopReason(of: name.partition) { (stopReason, isStopStored) = (stored, true) }
+        if !stage.follows { trouble = nil }
+    }
+
+    /// See `PartitionCopy.gapLimit`. A source keeps a tombstone for `delete.retention.ms` after the record
+    /// that it deletes could last be read.
+    func gapLimit(_ core: LaneCore) -> Offset? {
+        guard leader.log.configuration.cleanupPolicy.contains(.compact) else { return nil }
+        let now = core.lane.timeSource.wallClockMilliseconds()
+        guard let last = copy?.last else {
+            startTime = now
+            return nil
+        }
+        var behind = lag.age(at: core.monotonicTime).wholeMilliseconds
+        // A new leader does not know when the copy was last complete.
+        if !lag.isMeasured { behind = max(behind, now - max(last.maxTimestamp.rawValue, 0)) }
+        // With a very short retention, every election would stop the partition.
+        let limit = max(
+            leader.log.configuration.deleteRetentionMilliseconds,
+            core.settings[BrokerSettings.mirrorLagLimitMilliseconds])
+        return min(behind, now.subtractingSaturated(startTime)) > limit ? acceptedGapEnd : nil
     }
 
     /// Whether more may be fetched; begins the next window if need be.

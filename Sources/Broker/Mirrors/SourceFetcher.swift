@@ -129,6 +129,7 @@ final class SourceFetcher {
             owner.setAside(partition)
             return .none
         }
+        copy.gapLimit = partition.gapLimit(core)
         let step = copy.takeResponse(
             data.errorCode, highWatermark: data.highWatermark, records: records.bytes)
         partition.copy = copy
@@ -141,15 +142,17 @@ final class SourceFetcher {
                 core.metrics.noteAppend(
                     topic: partition.leader.topicNumber, recordCount: count, byteCount: range.count,
                     last.attributes.codec ?? CompressionCodec.none)
+            } catch .awaitsFileWork {
+                owner.setAside(partition)
             } catch {
                 owner.setAside(partition, because: "\(error)")
             }
         }
         carryOut(step, partition)
-        if data.errorCode == .none, copy.isConfirmed, partition.fetcher === self {
+        guard data.errorCode == .none, copy.isConfirmed else { return step }
+        partition.lag.noteEnds(source: data.highWatermark, copy: partition.leader.log.logEndOffset, at: now)
+        if partition.fetcher === self {
             partition.trouble = nil
-            partition.lag.noteEnds(
-                source: data.highWatermark, copy: partition.leader.log.logEndOffset, at: now)
             owner.followLogStart(data.logStartOffset, of: partition)
         }
         return step

@@ -7,6 +7,7 @@ internal import RaftController
 internal import RecordFormat
 internal import Security
 internal import Settings
+internal import Transport
 
 /// Has the topics, partition counts, settings and ACLs of a mirror follow its source; see `TopicPlan`.
 final class TopicFollower {
@@ -70,7 +71,9 @@ final class TopicFollower {
                 return done(plan)
             }
             let defaults = TopicSettingValues(broker: target.core.settings, own: [:], replicationFactor: 1)
-            plan.addTopics(found, try? result.get().body, target.core.metadata, defaults: defaults.text)
+            plan.addTopics(
+                found, try? result.get().body, target.core.metadata,
+                now: Timestamp(target.core.lane.timeSource.wallClockMilliseconds()), defaults: defaults.text)
             if view.mirror[.acls] == "false" { done(plan) } else { planRules(plan, done) }
         }
     }

@@ -142,6 +142,7 @@ extension PartitionLog {
         advanceHighWatermark(to: source.highWatermark)
         try advanceLogStart(to: source.logStartOffset)
         producers = source.producers
+        forgottenProducers = source.forgottenProducers
         leaderEpochs = source.leaderEpochs
         try writeLeaderEpochs()
         try setPurgedEndOffset(source.purgedEndOffset)

@@ -55,8 +55,7 @@ public enum TieringRules {
             throw CommandRefusal(.invalidConfig, "\(restoreKey) can only be set when a topic is created")
         }
         guard isTiered(old), !isTiered(new) else { return [] }
-        let remoteDeleteOnDisable = isTrue(new["remote.log.delete.on.disable"])
-        guard remoteDeleteOnDisable else {
+        guard isTrue(new["remote.log.delete.on.disable"]) else {
             throw CommandRefusal(
                 .invalidConfig,
                 "switching remote.storage.enable off deletes the uploaded records; confirm that with "

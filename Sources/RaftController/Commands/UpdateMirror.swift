@@ -127,7 +127,7 @@ extension MetadataImage {
     func checkMirrored(_ resource: ConfigurationResource, _ settings: [String: String]) throws(CommandRefusal)
     {
         guard resource.type == .topic, let id = topics.id(named: resource.name), mirrors.isReadOnly(id),
-            settings["remote.storage.enable"]?.lowercased().contains("true") == true
+            TieringRules.isTiered(settings)
         else { return }
         throw CommandRefusal(
             .invalidConfig, "topic \(resource.name) is mirrored and cannot be tiered; promote it first")
