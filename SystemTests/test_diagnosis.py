@@ -101,7 +101,9 @@ def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
 
 
 def voter_states(cluster):
-    return {one["nodeId"]: one["state"] for one in cluster.http(1, "/api/v1/raft/status")[1]["voters"]}
+    """Empty if node 1 has asked a leader that has just ended."""
+    voters = cluster.http(1, "/api/v1/raft/status")[1].get("voters", [])
+    return {one["nodeId"]: one["state"] for one in voters}
 
 
 @pytest.mark.seconds(20)
@@ -111,7 +113,7 @@ def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
     cluster.dmq("topic", "create", "events", "-p", "20", "-r", "3")
     assert "would vote no more" in cluster.dmq("cluster", "remove-controller", "3", "--dry-run")
     cluster.stop(3)
-    wait_for("the voter's state", lambda: voter_states(cluster)[3] == "UNREACHABLE")
+    wait_for("the voter's state", lambda: voter_states(cluster).get(3) == "UNREACHABLE")
     wait_for("one cause, three consequences, the summary", lambda: len(cluster.health().splitlines()) == 5)
     top = wait_for("agreement", lambda: agreed_problem(system, cluster.addresses[1]))
     assert top["message"] == "Broker 3 is offline: its process does not run."

@@ -13,6 +13,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
 from harness import AUTHORIZER, BROKER_SECONDS, ROOT, Broker
+from rest_client import eventually
 from scripts.ports import free_port
 
 STORES = ROOT / "SystemTests/keystores"
@@ -223,6 +224,7 @@ def test_a_broker_that_is_not_the_controller_tries_its_files(system):
         }
         log = system.new_path("broker.log")
         broker = Broker(system.start_broker({**renewal.settings, **own}, log=log), log)
+    eventually(lambda: "unfenced by the controller" in log.read_text())
     assert "holds no private key" in renewal.alter(broker, STORES / "root.pem", number=2)
     second = renewal.issue()
     assert renewal.alter(broker, second, number=2) == ""

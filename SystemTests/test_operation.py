@@ -115,8 +115,14 @@ class Cluster:
     def voters(self):
         return sorted(voter["nodeId"] for voter in self.http(1, "/api/v1/raft/status")[1]["voters"])
 
+    def catch_up(self):
+        """Waits until every running node knows all changes so far. Health has only the controller's view."""
+        path = "/api/v1/metadata/brokers?consistency=linearizable"
+        wait_for("current metadata", lambda: all(self.http(node, path)[0] == 200 for node in self.running))
+
     def wait_offline(self, node):
         wait_for("the fencing", lambda: f"broker {node} is offline" in self.health())
+        self.catch_up()
 
     def fill(self, count, size=1000):
         producer = confluent_kafka.Producer({"bootstrap.servers": self.bootstrap})
@@ -263,6 +269,7 @@ def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
     cluster.wait_offline(3)
     assert "broker 4 is not online" in cluster.dmq("broker", "replace", "3", "4", status=1)
     cluster.start(4)
+    cluster.catch_up()
     planned = cluster.dmq("broker", "replace", "3", "4", "--dry-run")
     assert "14 replicas of broker 3 would move to broker 4" in planned
     assert (cluster.voters(), cluster.replica_count(3)) == ([1, 2, 3], 14)
@@ -274,11 +281,13 @@ def test_one_command_replaces_a_dead_voter_and_then_a_live_one(system):
     cluster.balance("--resume")
     assert "broker 3 is unregistered" in cluster.dmq("broker", "replace", "3", "4")
     wait_for("health", lambda: "all is well: 3 brokers, 3 voters" in cluster.health())
+    cluster.catch_up()
     assert (cluster.replica_count(3), cluster.replica_count(4)) == (0, 14)
     assert "nothing is left to do" in cluster.dmq("broker", "replace", "3", "4")
     assert transact(cluster, 2) == 1
 
     cluster.start(5)
+    cluster.catch_up()
     assert "stop it, and run this command again" in cluster.dmq("broker", "replace", "2", "5")
     cluster.stop(2)
     cluster.wait_offline(2)
@@ -300,6 +309,7 @@ def test_what_an_unregistered_broker_leaves_behind_is_named_and_can_be_drained(s
     assert "still has 2 replicas" in warnings
     assert "still a voter" in warnings
     assert "broker 3 is not registered, but has 2 replicas" in cluster.health()
+    cluster.catch_up()
     assert "has no replicas" in cluster.dmq("broker", "drain", "3", "--timeout", "100s")
     cluster.dmq("cluster", "remove-controller", "3")
     health = wait_for("health", lambda: (text := cluster.health()) and "no voter may fail" in text and text)

@@ -264,6 +264,9 @@ def test_workers_read_all_leaders_and_outlast_one(system):
     queue = Queue(system, brokers[0].address)
     wait_for_brokers(queue)
     queue.create(partitions=3, replicationFactor=3)
+    # A leader that lacks the group's setting would begin at the end of its partition.
+    path = "metadata/brokers?consistency=linearizable"
+    eventually(lambda: all(Rest(one.address).send("GET", path).status == 200 for one in brokers))
     with ThreadPoolExecutor() as pool:
         for partition in range(3):
             waiting = pool.submit(queue.receive)

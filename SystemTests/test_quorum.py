@@ -168,6 +168,7 @@ def test_a_lost_majority_is_recovered_from_a_node_that_has_missed_changes(cluste
     cluster.stop(1)
     assert "the quorum works" in recover(1, seconds=PATIENCE_SECONDS).stderr
     cluster.must("topic", "create", "later", "--replicas", 2)
+    wait_for("node 2 has its replica", (cluster.data(2) / "later-0").exists)
     cluster.write(50)
     cluster.stop(2, 3, kills=True)
     shutil.rmtree(cluster.data(3))

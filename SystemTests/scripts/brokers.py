@@ -4,6 +4,9 @@ import os
 import signal
 import time
 
+from confluent_kafka import KafkaException, admin
+
+import access
 from kill import PATIENCE_SECONDS, Broker
 
 
@@ -62,6 +65,18 @@ class Cluster:
     def start(self):
         for broker in self.brokers:
             broker.start()
+
+    def wait_for_brokers(self):
+        """Brokers listen before they have registered. A topic created by then is refused, or gets too few replicas."""
+        client = admin.AdminClient({**access.librdkafka(self.bootstrap), "log_level": 0})
+
+        def are_online():
+            try:
+                return len(client.list_topics(timeout=10).brokers) == len(self.brokers)
+            except KafkaException:
+                return False
+
+        wait_for("all brokers", are_online)
 
     def kill(self, generator):
         """Kills one of them.

@@ -90,6 +90,7 @@ class Cluster:
         count = str(PARTITION_COUNT)
         created = self.dmq("topic", "create", topic, "--partitions", count, "--replicas", "3", *options)
         assert created.returncode == 0, created.stderr
+        wait_for("node 1 knows the topic", lambda: f'"{topic}"' in self.get(1, "/api/v1/metadata/topics"))
 
 
 def end(process):

@@ -102,15 +102,15 @@ def leader(nodes):
     return found[0] if found else None
 
 
-def all_online(nodes):
-    answer = ask(nodes[0].port, "/api/v1/metadata/brokers")
+def all_online(asked, nodes):
+    answer = ask(asked.port, "/api/v1/metadata/brokers?consistency=linearizable")
     return answer and answer[0] == 200 and all(
         broker["status"] == "ONLINE" for broker in answer[2]["brokers"]) and len(answer[2]["brokers"]) == len(nodes)
 
 
 def round_of(nodes, made, how, say):
     """Stops the leader until another node leads. Returns the time without a working controller."""
-    wait_for("all nodes", lambda: all_online(nodes))
+    wait_for("all nodes", lambda: all(all_online(node, nodes) for node in nodes))
     old = wait_for("a leader", lambda: leader(nodes))
     victim, others = nodes[old - 1], [node for node in nodes if node.number != old]
     began = time.monotonic()
@@ -121,7 +121,7 @@ def round_of(nodes, made, how, say):
     after = wait_for("a topic after the leader", lambda: [at for asked, at, _ in made if asked > began])
     new = wait_for("another leader", lambda: leader(others))
     assert new != old, f"node {old} leads after it was taken away"
-    online = ask(others[0].port, "/api/v1/metadata/brokers")[2]["brokers"]
+    online = wait_for("the brokers", lambda: ask(others[0].port, "/api/v1/metadata/brokers"))[2]["brokers"]
     gone = [broker["brokerId"] for broker in online if broker["status"] != "ONLINE" and broker["brokerId"] != old]
     assert not gone, f"brokers {gone} were taken for gone while the controller changed"
     if how == "kill":

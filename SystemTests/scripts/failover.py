@@ -67,6 +67,7 @@ def run(options):
         options.program, options.directory, settings, 3, links=links, replication=["num.partitions=3"])
     cluster.log_beside(options.directory)
     cluster.start()
+    cluster.wait_for_brokers()
     client = admin.AdminClient(access.librdkafka(cluster.bootstrap))
     client.create_topics([admin.NewTopic(NUMBERS, kill.PARTITIONS)])[NUMBERS].result(kill.PATIENCE_SECONDS)
     load = kill.Load(cluster.bootstrap, NUMBERS, b"idempotent", True)

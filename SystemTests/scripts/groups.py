@@ -359,6 +359,7 @@ def torture(options):
         libraries.insert(0, "confluent-consumer")
     cluster = Cluster(options.program, options.directory, SETTINGS, options.brokers)
     cluster.start()
+    cluster.wait_for_brokers()
     session = Session(options, cluster.bootstrap, libraries)
     session.counts["broker"] = 0
     deadline = time.monotonic() + options.seconds

@@ -18,6 +18,7 @@ import confluent_kafka
 from confluent_kafka import admin
 
 from brokers import Cluster, wait_for
+from cluster import ask
 from kill import PATIENCE_SECONDS
 
 TOPIC = "steady"
@@ -49,8 +50,10 @@ class Producer(threading.Thread):
         return max(later - earlier for earlier, later in zip(times, times[1:]))
 
 
-def leader(client):
-    return client.list_topics(TOPIC, 10).topics[TOPIC].partitions[0]
+def partition(broker):
+    """Its current state; empty while the broker starts or there is no controller."""
+    answer = ask(broker.port, f"/api/v1/metadata/topics/{TOPIC}?consistency=linearizable")
+    return answer[2]["partitions"][0] if answer and answer[0] == 200 else {}
 
 
 def refusals(directory):
@@ -73,16 +76,19 @@ def main():
     cluster = Cluster(options.program, options.directory, [], 3, replication=[], quorum=[])
     cluster.log_beside(options.directory)
     cluster.start()
+    cluster.wait_for_brokers()
     client = admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     client.create_topics([admin.NewTopic(TOPIC, 1)])[TOPIC].result(PATIENCE_SECONDS)
     gaps = []
     for _ in range(options.rounds):
-        wait_for("all replicas to be in sync", lambda: len(leader(client).isrs) == 3)
+        for broker in cluster.brokers:
+            wait_for("all replicas to be in sync", lambda: len(partition(broker).get("isr", [])) == 3)
         # A new one each time: librdkafka connects to a broker that was away only after up to ten seconds.
         producer = Producer(cluster.bootstrap, options.retry_backoff)
         producer.start()
+        wait_for("the first acknowledgement", lambda: producer.times)
         time.sleep(1)
-        broker = cluster.brokers[leader(client).leader - 1]
+        broker = cluster.brokers[wait_for("the leader", lambda: partition(cluster.brokers[0]))["leader"] - 1]
         began = time.monotonic()
         broker.process.send_signal(getattr(signal, f"SIG{options.signal}"))
         broker.process.wait(PATIENCE_SECONDS)

@@ -115,6 +115,19 @@ def delivered_offset(message, otherwise=None):
     return otherwise if offset is None or offset < 0 else offset
 
 
+def end_offset(consumer, place):
+    """Leaders move back some time after a fault, and librdkafka does not repeat this query at the new one."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    while True:
+        try:
+            return consumer.get_watermark_offsets(place, PATIENCE_SECONDS)[1]
+        except confluent_kafka.KafkaException as error:
+            if error.args[0].name() != "NOT_LEADER_FOR_PARTITION" or time.monotonic() > deadline:
+                raise
+        time.sleep(0.1)
+        consumer.list_topics(place.topic, PATIENCE_SECONDS)
+
+
 def read_all(bootstrap, topic):
     """The numbers of each label, by partition, in the order of the log."""
     consumer = confluent_kafka.Consumer({
@@ -123,7 +136,7 @@ def read_all(bootstrap, topic):
     found = {}
     for partition in range(PARTITIONS):
         place = confluent_kafka.TopicPartition(topic, partition, 0)
-        _, end = consumer.get_watermark_offsets(place, PATIENCE_SECONDS)
+        end = end_offset(consumer, place)
         consumer.assign([place])
         expected = 0
         while expected < end:

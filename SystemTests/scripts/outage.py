@@ -77,7 +77,7 @@ def check_damaged_offset(cluster, directory, client, values):
     first.start()
     wait_for("all replicas", lambda: online_count(first) == 3 and len(partition(cluster)["isr"]) == 3)
     client.elect_leaders(ElectionType.PREFERRED).result()
-    wait_for("broker 1 to lead", lambda: partition(cluster)["leader"] == 1)
+    wait_for("broker 1 to lead", lambda: all(status(one)["partitions"][0]["leader"] == 1 for one in cluster.brokers))
 
     reader = Reader(cluster, "any")
     assert reader.take(1) == values[:1]
