@@ -6,6 +6,7 @@ It offers only that release's request versions, and copies the habits of Kafka t
 import contextlib
 import socket
 import threading
+import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from struct import pack, unpack_from
@@ -101,6 +102,8 @@ class KafkaListener:
     seen: set[tuple[int, int]] = field(default_factory=set)
     # What Kafka would have refused.
     violations: list[str] = field(default_factory=list)
+    # Of each response.
+    delay_seconds: float = 0
 
     def __post_init__(self) -> None:
         self.versions = served_versions(self.release, self.role)
@@ -139,6 +142,7 @@ class KafkaListener:
                     request = self._translated(request)
                     node.sendall(pack(">i", len(request)) + request)
                     response = self._adapted(self._receive(node), *unpack_from(">hh", request))
+                time.sleep(self.delay_seconds)
                 client.sendall(pack(">i", len(response)) + response)
 
     @staticmethod

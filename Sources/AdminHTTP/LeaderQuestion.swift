@@ -7,7 +7,7 @@ internal import SystemIO
 /// A request to the broker that leads a partition, this one or another.
 ///
 /// This node is always asked first, because only it can check the caller's permissions and count quotas.
-struct LeaderQuestion<Request: RequestMessage> {
+struct LeaderQuestion<Request: RequestMessage> where Request.Response: CodedResponse {
     /// The response, and the bytes that it was read from.
     typealias Answer = (Request.Response, BufferSlice)
 
@@ -32,7 +32,7 @@ struct LeaderQuestion<Request: RequestMessage> {
             (own: Answer) throws(RequestRefusal) -> CallStep<Answer> in
             if !isElsewhere(own.0) { return .done(own) }
             return try askOther().then { (other: Answer?) throws(RequestRefusal) -> CallStep<Answer> in
-                if let other, !isElsewhere(other.0) { return .done(other) }
+                if let other, !isElsewhere(other.0), !Self.lacksTopic(other.0) { return .done(other) }
                 let now = call.server.timeSource.monotonicNanoseconds()
                 if now - start > Self.electionNanoseconds { return .done(own) }
                 return .waiting(CallWait(for: nil, atMostMilliseconds: Self.retryMilliseconds)) {
@@ -42,6 +42,11 @@ struct LeaderQuestion<Request: RequestMessage> {
                 }
             }
         }
+    }
+
+    /// The leader of a new partition may learn of it later than this node.
+    private static func lacksTopic(_ response: Request.Response) -> Bool {
+        response.errorCodes.contains { $0 == .unknownTopicOrPartition || $0 == .unknownTopicID }
     }
 
     /// Nil if no other broker is known to lead the partition.

@@ -45,9 +45,8 @@ struct AgreementTests {
     func noRejections() throws {
         let cluster = try ClusterProcesses(voters: [1])
         for id in 2...3 { try cluster.join(id, knowing: [1]) }
-        try cluster.wait("all brokers are active", at: 1, "topic", "create", "t", "--replicas", "3") {
-            $0.status == 0
-        }
+        try cluster.waitForBrokers(3, at: 1)
+        #expect(try cluster.dmq("topic", "create", "t", "--replicas", "3", at: 1).status == 0)
         #expect((try ask(cluster.address(1), "overview")["directories"] as? [Any])?.count == 3)
         #expect(try ask(cluster.address(1), "metadata/brokers/2/settings")["settings"] != nil)
         for id in 2...3 {

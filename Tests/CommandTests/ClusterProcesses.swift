@@ -139,4 +139,11 @@ final class ClusterProcesses {
         Issue.record("\(what): \(last?.text ?? "") \(last?.errors ?? "")\n\(log(id))")
         throw CancellationError()
     }
+
+    /// Waits until a node knows so many brokers that are online.
+    func waitForBrokers(_ count: Int, at id: Int) throws {
+        try wait("\(count) brokers are online", at: id, "broker", "list") { finished in
+            finished.lines.count { $0.contains("online") } == count
+        }
+    }
 }

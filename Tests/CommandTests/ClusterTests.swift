@@ -67,6 +67,8 @@ struct ClusterTests {
         #expect(leaders.count == 6 && !leaders.contains(2))
         // A broker that is gone is forgotten when it is asked for.
         #expect(try cluster.dmq("broker", "unregister", "1", at: 3).status == 0)
-        #expect(try !cluster.dmq("broker", "list", at: 4).text.contains("offline"))
+        try cluster.wait("broker 1 is forgotten", at: 4, "broker", "list") {
+            $0.status == 0 && !$0.text.contains("offline")
+        }
     }
 }

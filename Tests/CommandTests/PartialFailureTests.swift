@@ -78,6 +78,7 @@ struct PartialFailureTests {
         let directory = TemporaryDirectory()
         let cluster = try ClusterProcesses(
             voters: [1, 2, 3], settings: { ["dmq.isolation.file=\(directory / "isolation-\($0)")"] })
+        try cluster.waitForBrokers(3, at: 1)
         try cluster.wait("all is well", at: 1, "cluster", "health") { $0.status == 0 }
         func isolate(_ id: Int, from others: String) throws {
             try Data(others.utf8).write(to: URL(fileURLWithPath: directory / "isolation-\(id)"))

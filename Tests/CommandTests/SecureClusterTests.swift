@@ -91,10 +91,14 @@ struct SecureClusterTests {
         // The first broker answers before the others have registered.
         let create = ["topic", "create", "events", "--replicas", "3", "--timeout", "60s"]
         var made = try nodes.dmq(create)
-        for _ in 0..<300 where made.errors.contains("needs 3 brokers") { made = try nodes.dmq(create) }
+        for _ in 0..<300 where made.errors.contains("needs 3 brokers") || made.errors.contains("are fenced") {
+            made = try nodes.dmq(create)
+        }
         #expect(made.status == 0, "\(made.errors)\n\(nodes.log(1))")
         let added = try nodes.dmq(["user", "add", "second"], input: "other\n")
         #expect(added.status == 0, "\(added.errors)")
+        // The command waits until all brokers know the topic, and so the user.
+        #expect(try nodes.dmq(["topic", "create", "later"]).status == 0)
         // The new user is in the metadata log only, which no node can take for committed when all start.
         nodes.stopAll()
         for id in 1...3 { try nodes.start(id, user: "second", password: "other") }

@@ -110,6 +110,9 @@ enum TopicCommand {
                 replicationFactor: command.integerIfGiven("replicas").map { Int16($0) }, settings: settings)
         }
         let results = try await admin.createTopics(topics, onlyValidates: command.flag("dry-run"))
+        if !command.flag("dry-run") {
+            await admin.waitUntilKnown(topics: results.filter { (try? $0.value.get()) != nil }.map(\.key))
+        }
         var isClean = true
         for name in command.arguments {
             switch results[name] {
