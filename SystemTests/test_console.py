@@ -3,6 +3,8 @@
 import pytest
 
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
+from rest_client import eventually
+from test_mirrors import mirrored
 from test_queue_tools import SMALL, Queue
 
 
@@ -55,6 +57,16 @@ def test_a_queue_shows_what_holds_it_up_and_is_deleted(system):
     Queue(system, broker.address).with_each_state(key)
     system.script("console_queues.py", broker.address, key)
     assert broker.stop() == 0
+
+
+@pytest.mark.seconds(5)
+def test_a_mirror_shows_its_lag(system):
+    east, west = mirrored(system)
+    eventually(lambda: west.field("state") == ["copying"])
+    west.dmq("mirror pause m")
+    east.write("abc")
+    eventually(lambda: west.status()["lagRecords"] == 3)
+    system.script("console_mirrors.py", west.address)
 
 
 @pytest.mark.release

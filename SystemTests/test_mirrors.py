@@ -6,129 +6,21 @@ import shutil
 import socket
 import socketserver
 import struct
-import subprocess
 import threading
 import time
-import urllib.request
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
+from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from confluent_kafka.admin import NewPartitions
 
 from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
+from mirror_sites import QUICK, Site
+from rest_client import eventually
+from scripts.frames import request
 from scripts.ports import free_port
 
-QUICK = {
-    "dmq.mirror.metadata.interval.ms": 200,
-    "dmq.mirror.offsets.interval.ms": 100,
-    "dmq.mirror.promotion.quiet.ms": 200,
-    "offsets.topic.num.partitions": 1,
-    "transaction.state.log.num.partitions": 1,
-    "group.initial.rebalance.delay.ms": 0,
-    "log.cleaner.backoff.ms": 100,
-    "auto.create.topics.enable": "false",
-}
 # The newest versions of Kafka 2.1 by API key, for all requests of a mirror.
 KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 16: 2, 17: 1, 18: 2, 29: 1, 32: 2, 36: 0}
-
-
-def wait_for(condition):
-    deadline = time.monotonic() + BROKER_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-    return result
-
-
-class Site:
-    """A cluster of one broker, which keeps its address when it starts again."""
-
-    def __init__(self, system, settings=None, second_listener=None):
-        self.system, self.data = system, system.new_path("data")
-        self.address = f"127.0.0.1:{free_port()}"
-        self.settings = {**QUICK, "listeners": f"PLAINTEXT://{self.address}", **(settings or {})}
-        if second_listener:
-            protocol, port, advertised = second_listener
-            both = f"PLAINTEXT://{self.address},CLIENTS://127.0.0.1:"
-            self.settings |= {
-                "listeners": f"{both}{port}",
-                "advertised.listeners": f"{both}{advertised}",
-                "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CLIENTS:{protocol}",
-            }
-        self.client = {"bootstrap.servers": self.address, "log_level": 0}
-        self.start()
-
-    def start(self):
-        self.broker = self.system.broker(self.settings, self.data)
-        self.admin = AdminClient(self.client)
-
-    def dmq(self, words, status=0):
-        command = [self.system.dmq, *words.split(), "-b", self.address]
-        done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=self.system.folder)
-        print("$ dmq", words, "\n" + done.stdout + done.stderr)
-        assert done.returncode == status
-        return done.stdout + done.stderr
-
-    def get(self, path):
-        with urllib.request.urlopen(f"http://{self.address}{path}") as response:
-            return response.read().decode()
-
-    def status(self):
-        return json.loads(self.get("/api/v1/mirrors?name=m&partitions=true"))["mirrors"][0]
-
-    def field(self, name, topic="t"):
-        return [p[name] for one in self.status()["topics"] if one["name"] == topic for p in one["partitions"]]
-
-    def create(self, topic="t", config=None):
-        self.admin.create_topics([NewTopic(topic, 1, config=config or {})])[topic].result()
-
-    def producer(self, more=None):
-        return Producer({**self.client, "enable.idempotence": True, **(more or {})})
-
-    def write(self, values, topic="t", producer=None, key=None):
-        """Returns the offsets, or the error codes."""
-        producer, results = self.producer() if producer is None else producer, []
-
-        def note(error, message):
-            results.append(error.code() if error else message.offset())
-
-        for value in values:
-            producer.produce(topic, value, key, partition=0, on_delivery=note)
-        producer.list_topics(topic)
-        assert producer.flush(BROKER_SECONDS) == 0
-        return results
-
-    def transaction(self, values):
-        producer = self.producer({"transactional.id": values, "compression.type": "zstd"})
-        producer.list_topics()
-        producer.init_transactions(BROKER_SECONDS)
-        producer.begin_transaction()
-        self.write(values, producer=producer)
-        return producer
-
-    def consumer(self, group):
-        more = {"enable.partition.eof": True, "enable.auto.commit": False, "fetch.wait.max.ms": 10}
-        return Consumer({**self.client, **more, "group.id": group, "auto.offset.reset": "earliest"})
-
-    def read(self, topic="t", group="nobody"):
-        with contextlib.closing(self.consumer(group)) as consumer:
-            consumer.list_topics(topic)
-            consumer.assign([TopicPartition(topic, 0)])
-            found = []
-            while not (message := consumer.poll(BROKER_SECONDS)).error():
-                found.append((message.offset(), message.value().decode(), message.timestamp()))
-            return found
-
-    def text(self, **where):
-        return "".join(value for _, value, _ in self.read(**where))
-
-    def commit(self, offset, group="g"):
-        with contextlib.closing(self.consumer(group)) as consumer:
-            consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False)
-
-    def committed(self, group="g"):
-        with contextlib.closing(self.consumer(group)) as consumer:
-            return consumer.committed([TopicPartition("t", 0)])[0].offset
 
 
 def mirrored(system):
@@ -145,14 +37,14 @@ def test_promote_reverse_and_promote_again_keep_the_offsets(system):
     east.transaction("no").abort_transaction()
     unfinished = east.transaction("de")
     east.commit(2)
-    wait_for(lambda: west.field("endOffset") == [8] and west.committed() == 2)
+    eventually(lambda: west.field("endOffset") == [8] and west.committed() == 2)
     assert west.write("x") == [KafkaError.POLICY_VIOLATION]
     west.transaction("x").abort_transaction()
     assert 'dmq_mirror_lag_records{mirror="m",topic="t"} 0' in west.get("/metrics")
     assert "would become writable" in west.dmq("mirror promote m --dry-run")
     assert "promote it first" in west.dmq("mirror delete m", status=1)
     assert "the brokers go on" in west.dmq("mirror promote m --wait 1ms", status=1)
-    wait_for(lambda: "a transaction is open" in str(west.status()["blockers"]))
+    eventually(lambda: "a transaction is open" in str(west.status()["blockers"]))
     unfinished.commit_transaction()
     west.dmq("mirror promote m")
     assert west.read() == east.read()
@@ -189,10 +81,10 @@ def test_failover_aborts_transactions_and_keeps_equal_producer_ids_apart(system)
     unfinished = east.transaction("no")
     east.commit(1000)
     west.dmq(f"mirror create m --source {east.address} --topic t")
-    wait_for(lambda: west.field("endOffset") == [3] and west.committed() == 3)
+    eventually(lambda: west.field("endOffset") == [3] and west.committed() == 3)
     west.dmq("mirror pause m")
     east.write("lost", producer=unfinished)
-    wait_for(lambda: west.status()["lagRecords"] == 4)
+    eventually(lambda: west.status()["lagRecords"] == 4)
     east.broker.kill()
     assert "would be aborted in 1 partition" in west.dmq("mirror failover m --dry-run")
     assert "at least 4 records" in west.dmq("mirror failover m")
@@ -201,10 +93,13 @@ def test_failover_aborts_transactions_and_keeps_equal_producer_ids_apart(system)
     assert west.write("b", producer=local) == [4]
     assert west.text() == "ab"
     east.start()
+    east.commit(7, group="only-east")
     assert "offsets 3 to 6 are saved" in west.dmq("mirror reverse m")
+    assert east.committed("only-east") == 3
     east.dmq("mirror delete m --failover --dry-run")
-    wait_for(lambda: east.text() == "ab")
+    eventually(lambda: east.text() == "ab")
     east.dmq("mirror delete m --failover")
+    assert "has the newer records" in west.dmq("mirror reverse m", status=1)
 
 
 @pytest.mark.seconds(6)
@@ -214,8 +109,8 @@ def test_partitions_settings_retention_and_compaction_follow(system):
     east.write("ab", producer=producer)
     east.admin.create_partitions([NewPartitions("t", 2)])["t"].result()
     east.dmq("config set --topic t retention.ms=123456789")
-    wait_for(lambda: west.field("endOffset") == [2, 0])
-    wait_for(lambda: "123456789" in west.get("/api/v1/metadata/topics/t"))
+    eventually(lambda: west.field("endOffset") == [2, 0])
+    eventually(lambda: "123456789" in west.get("/api/v1/metadata/topics/t"))
     assert "mirrored" in str(west.admin.create_partitions([NewPartitions("t", 3)])["t"].exception())
     assert "cannot be tiered" in west.dmq("config set --topic t remote.storage.enable=true", status=1)
     west.dmq("mirror pause m")
@@ -227,9 +122,9 @@ def test_partitions_settings_retention_and_compaction_follow(system):
     for value in "1234":
         east.write(value, "table", producer, key="k")
         time.sleep(0.01)
-    wait_for(lambda: east.text(topic="table") == "34")
+    eventually(lambda: east.text(topic="table") == "34")
     west.dmq("mirror resume m")
-    wait_for(lambda: west.text() == "fg")
+    eventually(lambda: west.text() == "fg")
     west.dmq("mirror promote m")
     assert [west.read(topic) for topic in ("t", "table")] == [east.read(topic) for topic in ("t", "table")]
 
@@ -239,31 +134,177 @@ def test_a_diverged_or_recreated_source_stops_the_partition(system):
     east, west = mirrored(system)
     east.create("t2")
     east.write("a")
+    east.commit(1)
     east.broker.stop()
     earlier = shutil.copytree(east.data, system.new_path("data"))
     east.start()
     east.write("b")
-    wait_for(lambda: west.field("endOffset") == [2] and west.field("endOffset", "t2") == [0])
+    eventually(lambda: west.field("endOffset") == [2] and west.field("endOffset", "t2") == [0])
+    eventually(lambda: west.committed() == 1)
     # What an unclean election does: a replica without the last record leads.
     east.broker.kill()
     east.data = earlier
     east.start()
     east.write("XY")
+    east.commit(2)
     east.admin.delete_topics(["t2"])["t2"].result()
     east.create("t2")
     east.write("new", "t2")
-    wait_for(lambda: west.field("state") + west.field("state", "t2") == ["stopped"] * 2)
+    eventually(lambda: west.field("state") + west.field("state", "t2") == ["stopped"] * 2)
     health = west.dmq("cluster health", status=1)
     assert "has diverged" in health
     assert "created again" in health
     assert "has diverged" in west.dmq("mirror describe m --partitions")
-    assert west.text() == "ab"
+    assert west.text(group="g") == "b"
     west.admin.delete_topics(["t2"])["t2"].result()
-    wait_for(lambda: west.field("endOffset", "t2") == [3])
+    eventually(lambda: west.field("endOffset", "t2") == [3])
     west.dmq("mirror promote m --topic t2")
     west.dmq("mirror failover m")
     assert "offsets 1 to 2 are saved" in west.dmq("mirror reverse m")
-    wait_for(lambda: east.text() == "ab")
+    eventually(lambda: east.text() == "ab")
+
+
+def test_a_copy_that_may_have_missed_a_tombstone_stops_until_that_is_accepted(system):
+    east, west = Site(system), Site(system)
+    eager = {"segment.ms": 1, "min.cleanable.dirty.ratio": 0, "delete.retention.ms": 1}
+    east.create("t", {"cleanup.policy": "compact", **eager})
+    producer = east.producer()
+    east.write("a", producer=producer, key="deleted")
+    west.dmq(f"mirror create m --source {east.address} --topic t")
+    eventually(lambda: west.field("endOffset") == [1])
+    west.dmq("config set --broker all dmq.mirror.max.lag.ms=1")
+    west.broker.stop()
+    east.write([None], producer=producer, key="deleted")
+    eventually(lambda: east.write("b", producer=producer, key="k") and east.read()[0][0] > 1)
+    west.start()
+    eventually(lambda: "has stopped" in west.dmq("mirror promote m --dry-run", status=None))
+    assert "may miss deletions" in west.dmq("cluster health", status=1)
+    assert west.field("endOffset") == [1]
+    west.dmq("mirror resume m")
+    west.dmq("mirror promote m")
+    assert west.read()[-1] == east.read()[-1]
+
+
+def test_a_group_with_members_at_the_target_keeps_its_offsets(system):
+    intervals = {name: value for name, value in QUICK.items() if name.startswith("dmq.mirror.")}
+    east, west = Site(system), Site(system, dict.fromkeys(intervals, 3_600_000))
+    west.dmq(f"mirror create m --source {east.address} --topic t")
+    eventually(lambda: "no topic of the source matches" in west.status()["notes"])
+    east.create()
+    east.write("abc")
+    east.commit(1)
+    for name, value in intervals.items():
+        west.dmq(f"config set --broker all {name}={value}")
+    eventually(lambda: west.field("endOffset") == [3] and west.committed() == 1)
+    with contextlib.closing(west.consumer("g")) as member:
+        member.subscribe(["t"])
+        assert member.poll(BROKER_SECONDS).value() == b"b"
+        east.commit(3)
+        eventually(lambda: "keep their own offsets: g" in str(west.status()["notes"]))
+        west.dmq("mirror promote m --wait 1ms", status=1)
+        eventually(lambda: "--exclude-group: g" in str(west.status()["blockers"]))
+        west.dmq("mirror alter m --exclude-group g")
+        west.dmq("mirror promote m")
+        assert west.committed() == 1
+
+
+def test_a_rehearsal_at_the_target_leaves_no_wrong_offsets_and_takes_no_name(system):
+    east, west = mirrored(system)
+    east.write("abc")
+    for group in ("tried", "deleted"):
+        east.commit(1, group)
+        eventually(lambda group=group: west.committed(group) == 1)
+    with contextlib.closing(west.consumer("tried")) as consumer:
+        consumer.commit(offsets=[TopicPartition("t", 0, 3, leader_epoch=0)], asynchronous=False)
+    west.admin.delete_consumer_groups(["deleted"])["deleted"].result()
+    east.commit(2, "tried")
+    assert west.producer().list_topics("t2").topics["t2"].error
+    east.create("t2")
+    west.dmq("mirror promote m")
+    assert [west.committed(group) for group in ("tried", "deleted")] == [2, 1]
+
+
+def test_a_reversal_restores_deleted_records_sets_queues_back_and_aborts_transactions(system):
+    east, west = mirrored(system)
+    east.write("ab")
+    west.dmq("mirror promote m")
+    east.write("X")
+    east.dmq("config set --group q share.auto.offset.reset=earliest")
+    assert "X" in east.dmq("consume t --share q --exit")
+    unfinished = east.transaction("Y")
+    east.dmq("topic trim t --before-offset 1")
+    west.write("cd")
+    west.dmq("mirror reverse m")
+    with pytest.raises(KafkaException, match="(?i)fenced"):
+        unfinished.commit_transaction()
+    east.dmq("mirror promote m")
+    assert east.text() == "abcd"
+    assert east.dmq("consume t --share q --exit").split() == ["c", "d"]
+
+
+def test_a_quota_of_the_source_shows_as_lag(system):
+    east, west = mirrored(system)
+    eventually(lambda: west.field("state") == ["copying"])
+    east.dmq("quota set --client dmq-mirror-m consumer_byte_rate=1000")
+    east.write(["x" * 200_000] * 10)
+    eventually(lambda: west.status()["lagMs"] > 2000)
+
+
+def test_a_reversal_continues_after_its_command_and_the_broker_have_failed(system):
+    east, west = mirrored(system)
+    east.write("a")
+    west.dmq("mirror promote m")
+    east.write("X")
+    west.write("b")
+    with contextlib.closing(east.consumer("forgotten")) as member:
+        member.subscribe(["t"])
+        assert [member.poll(BROKER_SECONDS).value() for _ in range(2)] == [b"a", b"X"]
+        member.commit(asynchronous=False)
+        assert "stop its members" in west.dmq("mirror reverse m", status=1)
+    east.broker.kill()
+    east.start()
+    assert east.write("Y") == [KafkaError.POLICY_VIOLATION]
+    assert "offsets 1 to 1 are saved" in west.dmq("mirror reverse m")
+    eventually(lambda: east.text(group="forgotten") == "b")
+
+
+def stored_batches(site, topic):
+    """The batches of a stopped broker, without their leader epochs."""
+    data = b"".join(file.read_bytes() for file in sorted(site.data.glob(f"{topic}-0/*.log")))
+    batches = []
+    while length := int.from_bytes(data[8:12]):
+        batches.append(data[:12] + bytes(4) + data[16 : 12 + length])
+        data = data[12 + length :]
+    return batches
+
+
+def test_the_batches_of_kafka_stay_the_same_and_a_retry_after_the_cut_over_is_recognized(system):
+    data = shutil.copytree(ROOT / "Tests/FormatTests/Golden/kafka-3.9", system.new_path("data"))
+    (data / "expected.json").unlink()
+    kept = {"log.retention.ms": -1, "log.cleaner.enable": "false"}
+    east, west = Site(system, kept, data=data), Site(system, kept)
+    east.create()
+    assert east.write("a") == [0]
+    west.dmq(f"mirror create m --source {east.address} --topic *")
+    eventually(lambda: west.field("endOffset") == [1] and west.status()["lagRecords"] == 0)
+    west.dmq("mirror failover m")
+    east.broker.stop()
+    [batch] = stored_batches(east, "t")
+    body = struct.pack(">hhiih1siii", -1, -1, 60_000, 1, 1, b"t", 1, 0, len(batch)) + batch
+    assert struct.unpack_from(">hq", request(west.address, 0, 3, body), 15) == (0, 0)
+    west.broker.stop()
+    topics = [folder.name.removesuffix("-0") for folder in data.glob("golden-*")]
+    assert len(topics) == 9
+    for topic in topics:
+        original = stored_batches(east, topic)
+        assert stored_batches(west, topic)[: len(original)] == original
+
+
+def test_the_benchmark_runs(system):
+    program = system.dmq.with_name("dmq-bench")
+    finished = system.run(program, "broker", "mirror", "--smoke", "--directory", system.folder)
+    assert finished.status == 0
+    assert "mirror/follower" in finished.output
 
 
 def test_tls_sasl_acls_and_the_throttle(system):
@@ -289,13 +330,13 @@ def test_tls_sasl_acls_and_the_throttle(system):
     assert "refuses to authenticate" in west.dmq(f"{create} --source-property sasl.password=no", status=1)
     assert "this cluster itself" in west.dmq(f"mirror create m --source {west.address} --topic t", status=1)
     west.dmq(create)
-    wait_for(lambda: "alice" in west.dmq("acl list"))
+    eventually(lambda: "alice" in west.dmq("acl list"))
     assert json.loads(west.dmq("acl list --json"))["resource"] == "topic:t"
     east.dmq("acl remove alice read topic:*")
-    wait_for(lambda: "alice" not in west.dmq("acl list"))
-    wait_for(lambda: west.status()["lagRecords"] == 4 and west.status()["lagMs"] > 1000)
+    eventually(lambda: "alice" not in west.dmq("acl list"))
+    eventually(lambda: west.status()["lagRecords"] == 4 and west.status()["lagMs"] > 1000)
     west.dmq("mirror alter m --throttle 0")
-    wait_for(lambda: west.field("endOffset") == [5])
+    eventually(lambda: west.field("endOffset") == [5])
     assert "secret" not in west.dmq("mirror describe m --json") + str(system.logs())
 
 

@@ -108,6 +108,8 @@ public struct MirroredTopic: Equatable, Sendable {
         case sourceID = "source.id"
         /// When the topic began to follow, in milliseconds since the Unix epoch.
         case since
+        /// The `generation` of the last reversal that made it follow.
+        case generation
     }
 
     fileprivate var values: [String: String] = [:]
@@ -119,6 +121,7 @@ public struct MirroredTopic: Equatable, Sendable {
     public var stage: MirrorStage { self[.stage].flatMap { MirrorStage(rawValue: $0) } ?? .fenced }
     /// `none` for a source without topic IDs.
     public var sourceID: TopicID { self[.sourceID].flatMap { TopicID($0) } ?? TopicID.none }
+    public var generation: Int64? { self[.generation].flatMap { Int64($0) } }
     public var sinceMilliseconds: Int64 { self[.since].flatMap { Int64($0) } ?? 0 }
 
     /// The name of a partition's `MirrorEnd`.

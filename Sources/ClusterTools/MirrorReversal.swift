@@ -37,8 +37,9 @@ public struct MirrorReversal {
     /// - Parameters:
     ///   - access: the options by which the former source reaches the promoted cluster.
     ///   - folder: for the records that are cut; nil for a dry run.
+    /// - Returns: the problems of the new mirror.
     public func run(access: [ManageMirrorRequest.Option], folder: String?, report: (Cut) throws -> Void)
-        async throws
+        async throws -> [String]
     {
         let topics = try await sharedTopics()
         // A folder that cannot be made must not leave the topics read-only.
@@ -55,6 +56,7 @@ public struct MirrorReversal {
                     && fenced.flatMap(\.partitions).allSatisfy { $0.endOffset >= .zero }
             }
         }
+        if folder != nil { try await abortTransactions(in: NameSet(topics.map(\.name))) }
         let groups = folder == nil ? nil : try await CommittedOffsets(former.client)
         for topic in topics {
             let stage = known?.topics.first { $0.name == topic.name }.flatMap {
@@ -64,9 +66,22 @@ public struct MirrorReversal {
             let order = try await prepareCut(topic, folder, groups, report)
             if folder != nil { try await former.perform(.cut, topics: [order]) }
         }
-        if folder == nil { return }
-        _ = try await former.wait(atMost: limit, advice: Self.advice) {
+        if folder == nil { return [] }
+        return try await former.wait(atMost: limit, advice: Self.advice) {
             $0.state != MirrorState.reversing.rawValue && $0.blockers.isEmpty
+        }.problems
+    }
+
+    /// Their records are aborted in the copy or cut off, so their producers must not be able to commit.
+    private func abortTransactions(in topics: NameSet) async throws {
+        let admin = Admin(former.client)
+        let open = try await admin.listTransactions(states: ["Ongoing"])
+        if let failure = open.failures.first { throw failure.error }
+        for listed in open.found {
+            let transaction = try await admin.describeTransaction(listed.id)
+            if transaction.partitions.contains(where: { topics.contains($0.topic) }) {
+                try await admin.fenceProducer(of: transaction)
+            }
         }
     }
 
@@ -110,21 +125,27 @@ public struct MirrorReversal {
             try await logs(partitions, former.client), try await logs(partitions, promoted.client)
         )
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
-        let policy = try await Admin(former.client).describeSettings(
-            of: .topic(topic.name), names: ["cleanup.policy"])
+        let retention = try await TopicRetention(of: topic.name, former.client)
         var order = ManageMirrorRequest.Topic(name: topic.name)
         for (index, log) in own.enumerated() {
             let end = log.offsets.upperBound
             var cut = try await log.commonEnd(
                 with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
-            try await groups?.limit(log.partition, to: cut)
+            try await groups?.forget(cut..<end, of: log.partition)
             let lost = max(cut, log.offsets.lowerBound)..<end
             if !lost.isEmpty {
                 var path: String?
                 if let folder { path = try await log.save(lost, in: folder) }
                 try report(Cut(partition: log.partition, offsets: lost, path: path))
                 // Compaction may have removed earlier values in favour of those that are cut.
-                if policy.first?.value?.contains("compact") == true { cut = .zero }
+                if retention.compacts { cut = .zero }
+            }
+            // Records that only the former source has deleted would be missing after the next promotion.
+            let start = min(log.offsets.lowerBound, cut)
+            if start > other[index].offsets.lowerBound,
+                !retention.mayHaveDeleted(try await other[index].batch(at: start - 1))
+            {
+                cut = .zero
             }
             order.cutOffsets.append(cut.rawValue)
             order.endOffsets.append(end.rawValue)
@@ -142,5 +163,26 @@ public struct MirrorReversal {
             }
             return StoredBatches(client: client, partition: partition, offsets: start..<end, limit: limit)
         }
+    }
+}
+
+/// The settings by which a topic loses records without an operator.
+private struct TopicRetention {
+    private let values: [String: String]
+
+    init(of topic: String, _ client: Client) async throws {
+        let settings = try await Admin(client).describeSettings(
+            of: .topic(topic), names: ["cleanup.policy", "retention.ms", "retention.bytes"])
+        values = Dictionary(settings.map { ($0.name, $0.value ?? "") }) { first, _ in first }
+    }
+
+    var compacts: Bool { values["cleanup.policy"]?.contains("compact") == true }
+
+    private func limit(_ name: String) -> Int64 { values[name].flatMap { Int64($0) } ?? -1 }
+
+    func mayHaveDeleted(_ batch: RecordBatchHeader?) -> Bool {
+        guard let batch, values["cleanup.policy"]?.contains("delete") == true else { return false }
+        let age = SystemClock().wallClockMilliseconds().subtractingSaturated(batch.maxTimestamp.rawValue)
+        return limit("retention.bytes") >= 0 || (limit("retention.ms") >= 0 && age > limit("retention.ms"))
     }
 }

@@ -35,7 +35,7 @@ struct StoredBatches {
     }
 
     /// The batch that holds an offset; nil if compaction has removed it.
-    private func batch(at offset: Offset) async throws -> RecordBatchHeader? {
+    func batch(at offset: Offset) async throws -> RecordBatchHeader? {
         var found: RecordBatchHeader?
         try await read(from: offset) { header, _ in
             if header.baseOffset <= offset { found = header }

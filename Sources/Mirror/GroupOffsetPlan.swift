@@ -57,7 +57,7 @@ public struct GroupOffsetPlan: Sendable {
     private struct Copied {
         let topicID: TopicID
         let position: SourceGroup.Position
-        let time: Duration
+        let time: Duration?
     }
 
     /// The result of comparing the source's groups with what was copied.
@@ -65,16 +65,19 @@ public struct GroupOffsetPlan: Sendable {
         public var commits: [MirrorProgressRequest.Group] = []
         /// The groups with offsets in the mirror's topics.
         public var groupCount = 0
-        /// Whether some offset is beyond the end in the reports, or goes back as in a recreated topic.
+        /// Whether the result depends on the reports, which must then be newer than the groups.
         public var needsReports = false
+        /// The groups whose offsets have changed in topics that are being promoted.
+        public var moving: [String] = []
         /// An error of the source about a group, or about an offset in one of the topics.
         public var problem: String?
     }
 
     private var copied: NameDictionary<[TopicPartition: Copied]> = [:]
 
-    /// Offsets that do not change are committed again, because those of a group without members expire.
-    private static let renewalTime = Duration.seconds(3_600)
+    /// Offsets that do not change are sent again, because the group may be deleted or reset at the target.
+    /// During a promotion each round sends all.
+    private static let renewalTime = Duration.seconds(30)
 
     public init() {}
 
@@ -103,26 +106,24 @@ public struct GroupOffsetPlan: Sendable {
                     topic.state.stopReason(of: partition.partition) == nil
                 else { continue }
                 let before = known[partition].flatMap { $0.topicID == topic.image.id ? $0 : nil }
-                if let before, before.position == position, now - before.time < Self.renewalTime { continue }
+                let isDraining = topic.stage == .draining
+                if before?.position == position, !isDraining, let time = before?.time,
+                    now - time < Self.renewalTime
+                {
+                    continue
+                }
+                round.needsReports = true
                 // In a source that may have diverged, the offset may stand for other records.
                 guard let report = reports[topic, partition.partition],
                     report.state == MirrorPartitionState.copying.rawValue
-                else {
-                    round.needsReports = true
-                    continue
-                }
+                else { continue }
                 let offset = min(position.offset, report.highWatermark)
-                if offset < position.offset {
-                    round.needsReports = true
-                    if offset == before?.position.offset { continue }
-                }
-                if offset < before?.position.offset ?? .zero { round.needsReports = true }
+                let hasMoved = offset != before?.position.offset
+                if hasMoved, isDraining, round.moving.last != group.name { round.moving.append(group.name) }
                 commits.append(
                     .init(
                         topic: topic.name, topicID: topic.image.id, partitionIndex: partition.partition,
-                        offset: offset,
-                        metadata: position.metadata,
-                        mayRewind: position.offset < before?.position.offset ?? .zero))
+                        offset: offset, metadata: position.metadata, mayRewind: hasMoved && before != nil))
             }
             if !commits.isEmpty { round.commits.append(.init(groupID: group.name, commits: commits)) }
         }
@@ -130,7 +131,8 @@ public struct GroupOffsetPlan: Sendable {
     }
 
     /// The coordinator has accepted the commits of a group.
-    public mutating func noteCommitted(_ group: MirrorProgressRequest.Group, now: Duration) {
+    /// - Parameter now: nil if it has kept a greater offset, so that the next round asks again.
+    public mutating func noteCommitted(_ group: MirrorProgressRequest.Group, now: Duration?) {
         for commit in group.commits {
             let partition = TopicPartition(topic: commit.topic, partition: commit.partitionIndex)
             copied[group.groupID, default: [:]][partition] = Copied(
@@ -147,9 +149,18 @@ public struct GroupOffsetPlan: Sendable {
 }
 
 extension MirrorProgressRequest.Commit {
+    /// Offsets of a group without members expire, so they are committed again after this time.
+    private static let freshMilliseconds: Int64 = 3_600_000
+
+    /// Whether the group has this offset here already, and will keep it.
+    public func isStored(as present: OffsetFetchResponse.OffsetFetchResponsePartitions, now: Int64) -> Bool {
+        offset == present.committedOffset && metadata ?? "" == present.metadata ?? ""
+            && now - Self.freshMilliseconds < CommitTime.read(present.unknownTaggedFields) ?? 0
+    }
+
     /// Whether the coordinator replaces an offset that the group has here. A greater one stays if a consumer
-    /// has committed it since the topic began to follow, because that group has moved to this cluster. Unlike
-    /// the mirror, consumers commit leader epochs.
+    /// has committed it since the topic began to follow, and the group stands still at the source: it may
+    /// have moved to this cluster. Unlike the mirror, consumers commit leader epochs.
     public func replaces(_ present: OffsetFetchResponse.OffsetFetchResponsePartitions, followingSince: Int64)
         -> Bool
     {

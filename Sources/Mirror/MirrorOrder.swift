@@ -33,6 +33,7 @@ public struct MirrorOrder: Sendable {
             throw MirrorFailure(
                 "the name of a mirror has 1 to \(Self.nameByteLimit) letters, digits, '.', '_' or '-'")
         }
+        if operation == .alter, request.options.isEmpty { throw MirrorFailure("name an option to change") }
         self.operation = operation
         self.request = request
     }
@@ -137,7 +138,9 @@ public struct MirrorOrder: Sendable {
         }
         var update = Self.replace(known?.mirror, with: mirror)
         if operation == .adopt {
-            for topic in request.topics { update.topics.append(try adopt(topic.name, metadata, source)) }
+            for topic in request.topics {
+                update.topics.append(try adopt(topic.name, by: mirror, metadata, source))
+            }
             return update
         }
         let taken = mirror.selection(in: source).filter { metadata.topics[$0] != nil }
@@ -145,7 +148,9 @@ public struct MirrorOrder: Sendable {
         return update
     }
 
-    private func adopt(_ name: String, _ metadata: MetadataImage, _ source: SourceView) throws(MirrorFailure)
+    private func adopt(
+        _ name: String, by mirror: MirrorImage, _ metadata: MetadataImage, _ source: SourceView
+    ) throws(MirrorFailure)
         -> UpdateMirrorRequest.Topic
     {
         guard let topic = metadata.topics[name], let original = source.topics[name], original.error == .none
@@ -158,6 +163,13 @@ public struct MirrorOrder: Sendable {
         }
         var change = UpdateMirrorRequest.Topic(name: name, topicID: topic.id)
         if let state = metadata.mirrors.topics[topic.id] {
+            // The mirror that would tell this may be deleted.
+            if state.sourceID == original.id, let last = state.generation,
+                last >= mirror.number(.generation) ?? 0
+            {
+                throw MirrorFailure(
+                    "topic \(name) was promoted here after this reversal, and has the newer records")
+            }
             change.values = MirrorView.Topic(image: topic, state: state).withoutStops
         }
         change.join(request.name, stage: .fenced, sourceID: original.id)
@@ -247,6 +259,7 @@ public struct MirrorOrder: Sendable {
             }
             var change = topic.change(to: .cutting)
             change.beginsLeaderEpoch = true
+            change.set(.generation, view.mirror[.generation])
             for (number, offset) in zip(topic.numbers, asked.cutOffsets) {
                 change.values.append(
                     .init(name: MirroredTopic.endKey(number), value: MirrorEnd(Offset(offset)).text))

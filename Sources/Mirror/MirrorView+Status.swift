@@ -30,6 +30,13 @@ extension ManageMirrorResponse.Partition {
     }
 }
 
+extension ManageMirrorResponse.Status {
+    fileprivate static let spreading = "the last change has to reach "
+
+    /// Whether all brokers act on the stages in this status.
+    public var isKnownToAllBrokers: Bool { !blockers.contains { $0.hasPrefix(Self.spreading) } }
+}
+
 extension MirrorView {
     /// The status that the command line, REST and health show.
     /// - Parameter lagLimit: in milliseconds; a greater lag is a problem.
@@ -81,7 +88,9 @@ extension MirrorView {
         }
         if let problem = reports.releaseProblem { status.problems.append(problem) }
         let behind = reports.revisions.filter { $0.value < mirror.revision }.keys.sorted()
-        if !behind.isEmpty { status.blockers.append("the last change has to reach \(brokerList(behind))") }
+        if !behind.isEmpty {
+            status.blockers.append(ManageMirrorResponse.Status.spreading + brokerList(behind))
+        }
     }
 
     private static func lag(of partitions: [ManageMirrorResponse.Partition]) -> (

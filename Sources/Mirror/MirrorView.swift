@@ -32,10 +32,21 @@ extension MirrorImage {
         NameFilter(included: self[.groups] == nil ? ["*"] : list(.groups), excluded: list(.excludedGroups))
     }
 
-    /// The topics of the source that the mirror is to copy, in order. Each cluster keeps its own `__*`.
+    /// Each cluster keeps its own `__*`.
+    fileprivate var topicFilter: NameFilter {
+        NameFilter(included: list(.topics), excluded: list(.excludedTopics) + ["__*"])
+    }
+
+    /// The topics of the source that the mirror is to copy, in order.
     public func selection(in source: SourceView) -> [String] {
-        let filter = NameFilter(included: list(.topics), excluded: list(.excludedTopics) + ["__*"])
-        return source.topics.keys.filter(filter.includes).sorted()
+        source.topics.keys.filter(topicFilter.includes).sorted()
+    }
+}
+
+extension MirrorsImage {
+    /// Whether a mirror would copy a topic of this name. A client's mere question must not create it here.
+    public func reserves(_ name: String) -> Bool {
+        sorted.contains { $0.phase != .ended && $0.topicFilter.includes(name) }
     }
 }
 

@@ -58,7 +58,8 @@ public struct SourceView: Sendable {
     /// - Throws: why the partition cannot be fetched now.
     public func leader(of partition: TopicPartition) throws(MirrorFailure) -> Leader {
         guard let topic = topics[partition.topic], topic.error != .unknownTopicOrPartition else {
-            throw MirrorFailure("the source does not have the topic any more")
+            throw MirrorFailure(
+                "the source does not have the topic any more; delete it here, or fail it over")
         }
         if topic.error != .none { throw MirrorFailure("the source answers \(topic.error.name)") }
         guard let leader = topic.leaders[partition.partition] else {

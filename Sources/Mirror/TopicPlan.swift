@@ -32,7 +32,7 @@ public struct TopicPlan: Sendable {
     public init(_ view: MirrorView) { self.view = view }
 
     static func conflict(_ names: [String]) -> String {
-        "this cluster has its own \(shortList(names, limit: 5)); delete them, or use --exclude-topic"
+        "this cluster has \(shortList(names, limit: 5)) already; use --exclude-topic, or delete them"
     }
 
     /// The topics whose settings the plan needs: those that follow, and new ones.

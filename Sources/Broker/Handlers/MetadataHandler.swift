@@ -2,6 +2,7 @@ internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
 internal import LogStorage
+internal import Mirror
 internal import RaftController
 internal import RecordFormat
 internal import Security
@@ -159,7 +160,8 @@ enum MetadataHandler {
         else { return [] }
         return asked.compactMap { topic in
             guard topic.topicID == .none, let name = topic.name, LogLayout.isValidTopic(name),
-                context.core.metadata.topics.id(named: name) == nil
+                context.core.metadata.topics.id(named: name) == nil,
+                !context.core.metadata.mirrors.reserves(name)
             else { return nil }
             return name
         }

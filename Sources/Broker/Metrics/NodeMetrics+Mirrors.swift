@@ -27,6 +27,8 @@ extension NodeMetrics {
         let labels: [MetricLabel]
         var partitions: [MirrorProgressResponse.Partition] = []
 
+        var isLagKnown: Bool { partitions.allSatisfy { $0.sourceEndOffset >= .zero } }
+
         var lagRecords: Int {
             partitions.reduce(0) { $0.addingSaturated(Int(max($1.sourceEndOffset - $1.highWatermark, 0))) }
         }
@@ -44,7 +46,7 @@ extension NodeMetrics {
         let topics = byName.sorted { $0.key < $1.key }.map(\.value)
         writer.write(
             "dmq_mirror_lag_records", .gauge, "offsets that the copy lacked when the source last answered",
-            topics, \.labels, { $0.lagRecords })
+            topics.filter(\.isLagKnown), \.labels, { $0.lagRecords })
         writer.begin(
             MetricFamily(
                 "dmq_mirror_lag_seconds", .gauge,

@@ -14,7 +14,7 @@ final class GroupFollower {
     private let target: TargetCluster
     private let topics: TopicFollower
     private var plan = GroupOffsetPlan()
-    /// Renewed only when an offset is beyond them.
+    /// Renewed only when there is something to commit.
     private var reports = MirrorReports()
     private var trouble: (reason: String, since: Duration)?
     private(set) var promotion = PromotionWatch()
@@ -31,8 +31,8 @@ final class GroupFollower {
         var source: SourceView?
         var groups: [SourceGroup] = []
         var failure: String?
-        /// The groups whose offsets have changed in topics that are being promoted.
-        var moving: [String] = []
+        /// What groups keep a promotion waiting for.
+        var blockers: [String] = []
 
         init(_ view: MirrorView, start: Duration) {
             self.view = view
@@ -139,30 +139,39 @@ final class GroupFollower {
         if let problem = planned.problem { round.failure = problem }
         if round.failure == nil { groupCount = planned.groupCount }
         target.commit(planned.commits) { [self] codes in
-            let draining = NameSet(round.view.topics.filter { $0.stage == .draining }.map(\.name))
-            var live: [String] = []
-            for (group, code) in zip(planned.commits, codes) {
-                switch code {
-                case .none:
-                    plan.noteCommitted(group, now: round.start)
-                    if group.commits.contains(where: { draining.contains($0.topic) }) {
-                        round.moving.append(group.groupID)
-                    }
-                case .unknownMemberID, .illegalGeneration, .rebalanceInProgress: live.append(group.groupID)
-                default:
-                    round.failure =
-                        "the offsets of group \(group.groupID) are not committed here (\(code.name))"
-                }
-            }
-            notes =
-                live.isEmpty
-                ? [] : [Self.naming(live, "groups with members in this cluster keep their own offsets")]
+            takeCommits(planned, codes, round)
             done()
         }
     }
 
-    private static func naming(_ groups: [String], _ text: String) -> String {
-        MirrorFailure("\(text): \(shortList(groups, limit: 5))").description
+    private func takeCommits(_ planned: GroupOffsetPlan.Round, _ codes: [ErrorCode], _ round: Round) {
+        var differing: [MirrorProgressRequest.Group] = []
+        for (group, code) in zip(planned.commits, codes) {
+            switch code {
+            case .none: plan.noteCommitted(group, now: round.start)
+            case .offsetOutOfRange:
+                plan.noteCommitted(group, now: nil)
+                differing.append(group)
+            case .unknownMemberID, .illegalGeneration, .rebalanceInProgress: differing.append(group)
+            default:
+                round.failure = "the offsets of group \(group.groupID) are not committed here (\(code.name))"
+            }
+        }
+        notes = Self.naming(
+            differing.map(\.groupID), "groups that read in this cluster keep their own offsets")
+        let draining = NameSet(round.view.topics.filter { $0.stage == .draining }.map(\.name))
+        let open = differing.filter { group in group.commits.contains { draining.contains($0.topic) } }
+        round.blockers =
+            open.isEmpty
+            ? Self.naming(planned.moving, "groups still commit at the source")
+            : Self.naming(
+                open.map(\.groupID),
+                "groups have other offsets here; stop their members and delete those offsets, "
+                    + "or keep them with dmq mirror alter --exclude-group")
+    }
+
+    private static func naming(_ groups: [String], _ text: String) -> [String] {
+        groups.isEmpty ? [] : [MirrorFailure("\(text): \(shortList(groups, limit: 5))").description]
     }
 
     private func noteOutcome(_ round: Round) {
@@ -177,9 +186,7 @@ final class GroupFollower {
     private func watchPromotion(_ round: Round, _ done: @escaping () -> Void) {
         var reasons = topics.problems
         if let trouble, !reasons.contains(trouble.reason) { reasons.append(trouble.reason) }
-        if !round.moving.isEmpty {
-            reasons.append(Self.naming(round.moving, "groups still commit at the source"))
-        }
+        reasons += round.blockers
         guard round.view.isDraining, reasons.isEmpty, let found = round.source else {
             promotion.block(round.view.isDraining ? reasons : [])
             return done()

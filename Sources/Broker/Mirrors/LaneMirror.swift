@@ -67,7 +67,7 @@ final class LaneMirror {
         }
         let partition = partitions[place] ?? MirroredPartition(leader, now: core.monotonicTime)
         partitions[place] = partition
-        partition.takeState(topic)
+        partition.takeState(topic, now: core.monotonicTime)
         if !partition.stage.follows || stored != nil { partition.fetcher?.remove(partition) }
         if partition.fetcher == nil { routing.wake() }
         if partition.stage.isPassing { upkeep.wake() }

@@ -20,6 +20,8 @@ final class MirroredPartition {
     /// Nil until the last batch is read from the log.
     var copy: PartitionCopy?
     var lag: CopyLag
+    /// The lag when a promotion ended the copying.
+    private var finalLagMilliseconds: Int64?
     /// The source's log start, as long as this log has to follow it.
     var sourceStart = Offset.zero
     /// Nil while the partition waits for the source's metadata, or is not to be fetched.
@@ -48,7 +50,10 @@ final class MirroredPartition {
         lag = CopyLag(now: now)
     }
 
-    func takeState(_ topic: MirroredTopic) {
+    func takeState(_ topic: MirroredTopic, now: Duration) {
+        if stage == .draining, topic.stage == .stopping {
+            finalLagMilliseconds = report(isPaused: false, now: now).lagMilliseconds
+        }
         (stage, sourceID) = (topic.stage, topic.sourceID)
         acceptedGapEnd = topic.acceptedGapEnd(of: name.partition)
         startTime = max(startTime, topic.sinceMilliseconds)
@@ -108,12 +113,15 @@ final class MirroredPartition {
 
     func report(isPaused: Bool, now: Duration) -> MirrorProgressResponse.Partition {
         updateLag()
-        let lasting = trouble.flatMap { now - $0.since >= Self.graceTime && !isPaused ? $0.reason : nil }
+        var lasting = trouble.flatMap { now - $0.since >= Self.graceTime && !isPaused ? $0.reason : nil }
         var state = lasting == nil ? MirrorPartitionState.connecting : .retrying
         if trouble == nil, copy?.isConfirmed == true, lag.sourceEnd >= .zero { state = .copying }
+        if let since = fetcher?.throttledSince, now - since >= Self.graceTime {
+            lasting = "a quota of the source holds the mirror's fetches back"
+        }
         if isPaused || !stage.follows { state = .idle }
         if stopReason != nil { state = .stopped }
-        let age = lag.age(at: now).wholeMilliseconds
+        let age = finalLagMilliseconds ?? lag.age(at: now).wholeMilliseconds
         // A fetch that waits at the source would have brought new records at once.
         let isCurrent =
             state == .copying && leader.log.logEndOffset >= lag.sourceEnd

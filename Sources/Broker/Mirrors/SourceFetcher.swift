@@ -20,6 +20,8 @@ final class SourceFetcher {
     private var isWaiting = false
     private var isEnded = false
     private(set) var lastResponseTime: Duration?
+    /// Since when a quota of the source has kept all responses empty.
+    private(set) var throttledSince: Duration?
 
     /// How long a fetch waits for records. A partition that joins the session waits as long at worst.
     static let waitMilliseconds: Int64 = 500
@@ -97,6 +99,10 @@ final class SourceFetcher {
         }
         let (now, frame) = (core.monotonicTime, answer.frame)
         session.noteResponse(sessionID: answer.body.sessionID)
+        // Kafka empties a response that exceeds a quota, which says nothing about new records.
+        let pause = Int64(answer.body.throttleTimeMilliseconds)
+        let isWithheld = pause > 0 && answer.body.responses.isEmpty
+        throttledSince = isWithheld ? throttledSince ?? now : nil
         var outOfRange: [MirroredPartition] = []
         for topic in answer.body.responses {
             let topicName = session.name(of: topic)
@@ -113,8 +119,10 @@ final class SourceFetcher {
                 }
             }
         }
-        lastResponseTime = now
-        if outOfRange.isEmpty { resume() } else { findLogStarts(outOfRange) }
+        if !isWithheld { lastResponseTime = now }
+        if !outOfRange.isEmpty { return findLogStarts(outOfRange) }
+        if pause <= 0 { return resume() }
+        core.lane.schedule(afterMilliseconds: pause) { [self] in resume() }
     }
 
     private func takeRecords(

@@ -7,6 +7,7 @@ internal import NodeLinks
 internal import RaftController
 internal import RecordFormat
 internal import Settings
+internal import Transport
 
 /// What a mirror asks of its own cluster: of the controller, the leaders and the group coordinators.
 struct TargetCluster {
@@ -114,15 +115,15 @@ struct TargetCluster {
         question.unknownTaggedFields = [CommitTime.question]
         client.ask(group.groupID, .fetch(question, requireStable: false)) { answer in
             guard case .fetch(let present) = answer, present.errorCode == .none,
-                let request = commitRequest(group, present)
+                let (request, outcome) = commitRequest(group, present)
             else {
                 return done(.coordinatorNotAvailable)
             }
-            if request.topics.isEmpty { return done(.none) }
+            if request.topics.isEmpty { return done(outcome) }
             let caller = GroupCaller(clientID: "dmq-mirror-\(name)", clientHost: "", version: 8)
             client.ask(group.groupID, .commit(request, caller)) { answer in
                 guard case .commit(let response) = answer else { return done(.unknownServerError) }
-                done(response.errorCodes.first { $0 != .none } ?? ErrorCode.none)
+                done(response.errorCodes.first { $0 != .none } ?? outcome)
             }
         }
     }
@@ -131,7 +132,7 @@ struct TargetCluster {
     /// - Returns: nil if a topic does not follow, as for a request that arrives after the promotion.
     private func commitRequest(
         _ group: MirrorProgressRequest.Group, _ present: OffsetFetchResponse.OffsetFetchResponseGroup
-    ) -> OffsetCommitRequest? {
+    ) -> (OffsetCommitRequest, outcome: ErrorCode)? {
         var known: [TopicPartition: OffsetFetchResponse.OffsetFetchResponsePartitions] = [:]
         for topic in present.topics {
             for part in topic.partitions {
@@ -139,14 +140,18 @@ struct TargetCluster {
             }
         }
         var request = OffsetCommitRequest(groupID: group.groupID)
+        var outcome = ErrorCode.none
+        let now = core.lane.timeSource.wallClockMilliseconds()
         for commit in group.commits {
             guard let topic = core.metadata.mirrors.topics[commit.topicID], topic.stage.follows else {
                 return nil
             }
-            if let old = known[TopicPartition(topic: commit.topic, partition: commit.partitionIndex)],
-                !commit.replaces(old, followingSince: topic.sinceMilliseconds)
-            {
-                continue
+            if let old = known[TopicPartition(topic: commit.topic, partition: commit.partitionIndex)] {
+                if commit.isStored(as: old, now: now) { continue }
+                guard commit.replaces(old, followingSince: topic.sinceMilliseconds) else {
+                    outcome = .offsetOutOfRange
+                    continue
+                }
             }
             if request.topics.last?.name != commit.topic {
                 request.topics.append(.init(name: commit.topic, topicID: commit.topicID))
@@ -156,7 +161,7 @@ struct TargetCluster {
                     partitionIndex: commit.partitionIndex, committedOffset: commit.offset,
                     committedMetadata: commit.metadata))
         }
-        return request
+        return (request, outcome)
     }
 }
 

@@ -17,11 +17,14 @@ final class TopicFollower {
     private(set) var notes: [String] = []
     /// The start of the last round that found nothing to do.
     private(set) var completeTime: Duration?
+    /// A source without an authorizer is not asked for ACLs before this time, because it logs each refusal.
+    private var nextRulesTime = Duration.zero
     private(set) lazy var loop = MirrorLoop(target.core.lane) { [unowned self] in compare($0) }
 
     /// After so many updates there is a pause, in which those of operators get through.
     private static let updatesPerRound = 100
     private static let problemLimit = 10
+    private static let rulesPause = Duration.seconds(300)
     /// One broker of the source may be down.
     private static let attemptCount = 2
 
@@ -74,7 +77,8 @@ final class TopicFollower {
             plan.addTopics(
                 found, try? result.get().body, target.core.metadata,
                 now: Timestamp(target.core.lane.timeSource.wallClockMilliseconds()), defaults: defaults.text)
-            if view.mirror[.acls] == "false" { done(plan) } else { planRules(plan, done) }
+            let isDue = target.core.monotonicTime >= nextRulesTime || view.isDraining || !plan.updates.isEmpty
+            if view.mirror[.acls] == "false" || !isDue { done(plan) } else { planRules(plan, done) }
         }
     }
 
@@ -89,7 +93,9 @@ final class TopicFollower {
             switch result.map(\.body) {
             case .success(let rules) where rules.errorCode == .none:
                 plan.addRules(rules, target.core.metadata)
-            case .success(let rules) where rules.errorCode != .securityDisabled:
+            case .success(let rules) where rules.errorCode == .securityDisabled:
+                nextRulesTime = target.core.monotonicTime + Self.rulesPause
+            case .success(let rules):
                 plan.problems.append(
                     "the source hides its ACLs (\(rules.errorCode.name)); allow that, or use --acls false"
                 )

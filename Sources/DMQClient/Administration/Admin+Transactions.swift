@@ -103,6 +103,21 @@ extension Admin {
             })
     }
 
+    /// Makes the coordinator abort a transaction and refuse its producer. Does not wait for the markers.
+    package func fenceProducer(of transaction: TransactionDescription) async throws(ClientError) {
+        var request = InitProducerIDRequest.newProducer
+        request.transactionalID = transaction.id
+        request.transactionTimeoutMilliseconds = transaction.timeoutMilliseconds
+        let _: Bool = try await ask(
+            request, to: .node(transaction.coordinator),
+            refusal: { response, broker in
+                if response.errorCode == .concurrentTransactions { return nil }
+                return Self.failure(
+                    InitProducerIDRequest.apiKey, broker, "transactional ID \(transaction.id)",
+                    response.errorCode, nil)
+            }, { _, _ in true })
+    }
+
     // MARK: Producers of partitions
 
     /// The producers in the state of partitions, by ID.

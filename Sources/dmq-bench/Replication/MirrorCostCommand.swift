@@ -47,7 +47,7 @@ struct MirrorCostCommand {
         try load.cluster.makeTopic("idle", partitionCount: idleCount)
         try mirror("idle")
         dmq_nap(options.durationNanoseconds)
-        let idle = try Sample.measured(.children(target.children)) { _ in dmq_nap(options.durationNanoseconds)
+        let idle = Sample.measured(.children(target.children)) { _ in dmq_nap(options.durationNanoseconds)
         }
         func cpu(_ sample: Sample) -> Double { Double(sample.userNanoseconds + sample.systemNanoseconds) }
         let bytes = Double(byteCount)

@@ -95,9 +95,12 @@ struct MirrorReport {
         let open = counted(all.count { $0.openTransactions > 0 }, "partition")
         if isFailover {
             let age = seconds(all.map(\.lagMilliseconds).max() ?? 0)
-            let span = all.contains { $0.lagRecords < 0 } ? "an unknown time" : age
-            try output.line(
-                "may be lost: at least \(counted(missing, "record")); the copy was behind by up to \(span)")
+            let unknown = all.count { $0.lagRecords < 0 || $0.state == MirrorPartitionState.stopped.rawValue }
+            let loss =
+                unknown > 0
+                ? "any number of records; the source's end is unknown in \(counted(unknown, "partition"))"
+                : "at least \(counted(missing, "record")); the copy was behind by up to \(age)"
+            try output.line("may be lost: \(loss)")
             try output.line("open transactions \(isDryRun ? "would be" : "were") aborted in \(open)")
         } else if isDryRun {
             try output.line(

@@ -4,6 +4,7 @@ internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
 internal import KafkaProtocol
+internal import Mirror
 import RecordFormat
 internal import TextFormats
 
@@ -12,6 +13,9 @@ struct MirrorRun {
     let command: ParsedCommand
     let mirror: MirrorControl
     let output: Output
+
+    /// A promotion without obstacles is over after so many questions for its status.
+    private static let quietPollCount = 40
 
     var report: MirrorReport { MirrorReport(output: output, isJSON: command.flag("json")) }
 
@@ -51,23 +55,27 @@ struct MirrorRun {
         func chosen(_ status: MirrorStatus) -> [ManageMirrorResponse.Topic] {
             status.topics.filter { topics.isEmpty || topics.contains($0.name) }
         }
+        let before = try await mirror.describe()
         try await mirror.perform(
             operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
-        var status = try await mirror.describe()
+        var status = before
         if !command.isDryRun {
-            var told = NameSet()
+            var (told, pollCount) = (NameSet(), 0)
             let advice =
                 "the brokers go on" + (operation == .promote ? " until dmq mirror resume \(mirror.name)" : "")
             status = try await mirror.wait(atMost: command.duration("wait"), advice: advice) { status in
+                pollCount += 1
                 // Beyond a few reasons, only the names of partitions and groups vary.
-                for reason in status.blockers where told.count < 10 && told.insert(reason).inserted {
-                    Program.complain("waiting: \(reason)")
+                for reason in status.blockers where pollCount > Self.quietPollCount && told.count < 10 {
+                    if told.insert(reason).inserted { Program.complain("waiting: \(reason)") }
                 }
                 if topics.isEmpty, status.state != MirrorState.promoted.rawValue { return false }
-                return status.blockers.isEmpty
+                return status.isKnownToAllBrokers
                     && chosen(status).allSatisfy { $0.stage == MirrorStage.promoted.rawValue }
             }
         }
+        // They tell what else is missing, and end with the mirror.
+        if operation == .failOver { (status.problems, status.notes) = (before.problems, before.notes) }
         status.topics = chosen(status)
         try report.ends(status, isFailover: operation == .failOver, isDryRun: command.isDryRun)
     }
@@ -93,8 +101,9 @@ struct MirrorRun {
         let reversal = MirrorReversal(
             mirror, status, former: MirrorControl(mirror.name, former), limit: command.duration("wait"))
         do {
-            try await reversal.run(
+            let problems = try await reversal.run(
                 access: access, folder: command.isDryRun ? nil : command.text("save"), report: report.cut)
+            for problem in problems { Program.complain("problem: \(problem)") }
             await former.close()
         } catch {
             await former.close()

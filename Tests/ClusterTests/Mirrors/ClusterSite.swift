@@ -127,6 +127,19 @@ struct ClusterSite {
         }
     }
 
+    /// Sets that group back where it is beyond a cut, as `dmq mirror reverse` does.
+    func limitCommittedOffsets(to ends: [Offset]) throws {
+        for (index, offset) in try committedOffsets().enumerated() where offset > ends[index] {
+            var request = OffsetCommitRequest(groupID: "readers")
+            request.topics = [
+                .init(
+                    name: Self.topic,
+                    partitions: [.init(partitionIndex: Int32(index), committedOffset: ends[index])])
+            ]
+            _ = try call(request, 8) { $0.body.errorCodes.allSatisfy { $0 == .none } ? true : nil }
+        }
+    }
+
     /// Writes the first batch of a producer to partition 0.
     func write(as producer: Int64) throws -> (code: ErrorCode, offset: Offset) {
         let batch = try SentBatch(

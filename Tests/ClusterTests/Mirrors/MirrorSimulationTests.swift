@@ -27,6 +27,7 @@ struct MirrorSimulationTests {
 
     @Test("a failover under load leaves a prefix of the source without open transactions, and a way back")
     func failover() throws {
+        var abortedCount: Int64 = 0
         for seed in seeds {
             let pair = try MirroredClusters(seed: seed)
             pair.failOverUnderLoad(after: 1_500)
@@ -36,7 +37,9 @@ struct MirrorSimulationTests {
                 try pair.promote(pair.first, from: pair.second)
             }
             #expect(failure == nil)
+            abortedCount += pair.abortedCount
         }
+        #expect(abortedCount > 0 || seeds.count == 1, "no failover has met an open transaction")
     }
 
     @Test(

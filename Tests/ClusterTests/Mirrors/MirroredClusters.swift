@@ -17,6 +17,8 @@ final class MirroredClusters {
     let second: ClusterSite
     private var stages: [MirrorStage?] = [nil, nil]
     private let hasFaults: Bool
+    /// The markers that promotions have appended.
+    private(set) var abortedCount: Int64 = 0
 
     private static let millisecond: UInt64 = 1_000_000
     private static let partitions = 0..<Int32(ClusterSimulation.partitionCount)
@@ -174,6 +176,7 @@ final class MirroredClusters {
                     "the copy differs: \(partition) on b\(server.id)")
             }
             let latest = try target.offset(-1, partition)
+            abortedCount += latest - end
             try check(
                 latest >= end
                     && (try target.batches(partition, end..<latest)).allSatisfy(\.attributes.isControl),
@@ -210,6 +213,7 @@ final class MirroredClusters {
         request.options.append(.init(name: "generation", value: "\(generation)"))
         request.topics = [.init(name: ClusterSimulation.topic)]
         try former.order(request)
+        try former.limitCommittedOffsets(to: ends)
         request = ClusterSite.request(.cut)
         request.topics = [
             .init(

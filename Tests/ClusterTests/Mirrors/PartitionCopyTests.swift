@@ -45,6 +45,15 @@ struct PartitionCopyTests {
         #expect(step == .append(start..<start + 61, last: later, recordCount: 0))
     }
 
+    @Test("where deletions may be purged, a gap stops the copy unless it was accepted", arguments: [29, 30])
+    func purge(limit: Int64) throws {
+        var copy = PartitionCopy(end: Offset(3), last: try batch(at: 0))
+        copy.gapLimit = Offset(limit)
+        let batches = try [3, 30, 33].map { try batch(at: $0) }
+        let isAppended = respond(&copy, batches) == .append(0..<183, last: batches[2], recordCount: 9)
+        #expect(isAppended == (limit == 30))
+    }
+
     @Test("a source that is shorter stops the copy only when that lasts")
     func shorterSource() throws {
         var copy = PartitionCopy(end: Offset(3), last: try batch(at: 0))
