@@ -237,6 +237,11 @@ def test_any_node_serves_workers_with_their_own_permissions(system):
     wait_for_brokers(admin)
     admin.rest.create_topic("jobs")
     assert admin.try_receive()["records"] == []
+    # The turns of an idle long poll store nothing; only its beginning does.
+    state = "storage/topics/__share_group_state/partitions/0"
+    stored = len(admin.rest.get(state)["records"])
+    assert admin.rest.send("POST", "queues/workers/topics/jobs/receive?waitMs=2000").status == 200
+    assert len(admin.rest.get(state)["records"]) <= stored + 2
     admin.write("abcd")
     body = {"accept": [admin.receive()[0]["receipt"]]}
     bobs = [Queue(system, broker.address, basic("bob")) for broker in brokers]

@@ -68,7 +68,7 @@ extension LedQueue {
             line.removeAll { $0.member.id == fetch.member.id || (!$0.member.hasSession && !$0.isWaiting) }
             line.append(seat)
             // The group may have been empty, and its offsets reset or deleted. A write finds that out.
-            if state != nil {
+            if state != nil, !fetch.isLaterTurn {
                 fetch.beginLoad()
                 afterWrite { [self] _ in load(fetch.endLoad) }
             }

@@ -47,6 +47,7 @@ final class ShareExchange: @unchecked Sendable {
         var loadCount = 0
         var hasRecords = false
         var mayWait = true
+        var isLongPoll = false
         var isAnswered = false
     }
 
@@ -67,11 +68,15 @@ final class ShareExchange: @unchecked Sendable {
         progress = Locked(Progress(demand: demand, outcomes: outcomes))
     }
 
+    /// Whether it continues a long poll of REST, which begins with a fetch that does not wait.
+    var isLaterTurn: Bool { !member.hasSession && progress.withLock { $0.isLongPoll } }
+
     // MARK: On the connection's lane
 
     /// - Parameter isClosing: the session ends, and the member's remaining records are released.
     func start(_ parts: [Part], waitMilliseconds: Int64, isClosing: Bool, from broker: BrokerLane) {
         if waitMilliseconds <= 0 { return visit(parts, isLast: true, isClosing: isClosing, from: broker) }
+        progress.withLock { $0.isLongPoll = true }
         timer = lane.schedule(afterMilliseconds: waitMilliseconds) { [self] in
             timer = nil
             // Partitions with less than the minimum deliver what they have.
