@@ -242,14 +242,6 @@ def test_a_reversal_restores_deleted_records_sets_queues_back_and_aborts_transac
     assert east.dmq("consume t --share q --exit").split() == ["c", "d"]
 
 
-def test_a_quota_of_the_source_shows_as_lag(system):
-    east, west = mirrored(system)
-    eventually(lambda: west.field("state") == ["copying"])
-    east.dmq("quota set --client dmq-mirror-m consumer_byte_rate=1000")
-    east.write(["x" * 200_000] * 10)
-    eventually(lambda: west.status()["lagMs"] > 2000)
-
-
 def test_a_reversal_continues_after_its_command_and_the_broker_have_failed(system):
     east, west = mirrored(system)
     east.write("a")
@@ -341,7 +333,7 @@ def test_tls_sasl_acls_and_the_throttle(system):
 
 
 class OldBroker(socketserver.StreamRequestHandler):
-    """Answers ApiVersions as Kafka 2.1 does, and passes other requests on."""
+    """Answers ApiVersions and throttled fetches as Kafka 2.1 does, and passes other requests on."""
 
     def handle(self):
         with (
@@ -351,7 +343,9 @@ class OldBroker(socketserver.StreamRequestHandler):
             responses = broker.makefile("rb")
             while request := self.rfile.read(int.from_bytes(self.rfile.read(4))):
                 key, version = struct.unpack(">hh", request[:4])
-                if key != 18:
+                if key == 1 and self.server.is_over_quota:
+                    response = request[4:8] + struct.pack(">ihii", 100, 0, 0, 0)
+                elif key != 18:
                     self.server.seen.add((key, version))
                     broker.sendall(len(request).to_bytes(4) + request)
                     response = responses.read(int.from_bytes(responses.read(4)))
@@ -364,15 +358,21 @@ class OldBroker(socketserver.StreamRequestHandler):
                 self.wfile.write(len(response).to_bytes(4) + response)
 
 
-def test_a_source_with_the_request_versions_of_kafka_2_1(system):
+def test_a_source_with_the_request_versions_and_quotas_of_kafka_2_1(system):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), OldBroker) as old:
         old.daemon_threads, old.port, old.seen = True, free_port(), set()
+        old.is_over_quota = False
         threading.Thread(target=old.serve_forever, daemon=True).start()
         east, west = Site(system, None, ("PLAINTEXT", old.port, old.server_address[1])), Site(system)
         east.create()
         east.transaction("abc").commit_transaction()
         east.commit(1)
         west.dmq(f"mirror create m --source 127.0.0.1:{old.server_address[1]} --topic t")
+        eventually(lambda: west.field("endOffset") == [4])
+        old.is_over_quota = True
+        eventually(lambda: "a quota of the source" in str(west.status()["problems"]))
+        assert west.status()["lagMs"] >= 3000
+        old.is_over_quota = False
         west.dmq("mirror promote m")
         old.shutdown()
     assert west.text(group="g") == "bc"

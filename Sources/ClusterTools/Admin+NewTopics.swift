@@ -1,6 +1,7 @@
 import Base
 public import DMQClient
 internal import KafkaProtocol
+import SystemIO
 
 extension Admin {
     /// A silent broker costs this much.
@@ -15,7 +16,7 @@ extension Admin {
         for broker in brokers where !broker.isFenced {
             while pausesLeft > 0, await admin.asking(broker: broker.id).lacksAny(of: topics) {
                 pausesLeft -= 1
-                try? await Task.sleep(for: .milliseconds(Self.pollMilliseconds))
+                Pause().wait(nanoseconds: .nanoseconds(milliseconds: Self.pollMilliseconds))
             }
         }
     }

@@ -19,7 +19,7 @@ public struct MirrorControl: Sendable {
     public let name: String
     public let client: Client
 
-    private static let pollTime = Duration.milliseconds(100)
+    private static let pollMilliseconds: Int64 = 100
 
     public init(_ name: String, _ client: Client) {
         self.name = name
@@ -73,7 +73,7 @@ public struct MirrorControl: Sendable {
                 throw CommandFailure(
                     (["the time of --wait is over"] + blockers + [advice]).joined(separator: "; "))
             }
-            try await Task.sleep(for: Self.pollTime)
+            Pause().wait(nanoseconds: .nanoseconds(milliseconds: Self.pollMilliseconds))
         }
     }
 }

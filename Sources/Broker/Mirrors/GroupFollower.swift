@@ -6,6 +6,7 @@ internal import Mirror
 internal import NodeLinks
 internal import RecordFormat
 internal import Settings
+internal import Transport
 
 /// Has the committed offsets of groups follow the source; see `GroupOffsetPlan`. A promotion is decided at
 /// the end of its rounds, so that no offset is older than the decision.
@@ -24,12 +25,31 @@ final class GroupFollower {
     private(set) var completeTime: Duration?
     private(set) lazy var loop = MirrorLoop(target.core.lane) { [unowned self] in compare($0) }
 
+    /// The source's brokers, as the last round has found them.
+    private var brokers: [Int32] = []
+    /// Not asked again until their answers are copied, so that no older offset replaces a newer one.
+    private var unfinished: Set<Question> = []
+    private var isEnded = false
+
+    private enum Question: Hashable, Comparable {
+        case metadata
+        case groups(at: Int32)
+    }
+
     /// What one round has found so far.
     private final class Round {
         let view: MirrorView
         let start: Duration
         var source: SourceView?
         var groups: [SourceGroup] = []
+        /// How many of them are copied, and the questions whose answers are not.
+        var copiedCount = 0
+        var answered: [Question] = []
+        /// The next round has not waited for this one.
+        var isOvertaken = false
+        /// The groups with offsets in the mirror's topics, and those of them that have other offsets here.
+        var groupCount = 0
+        var differing: [String] = []
         var failure: String?
         /// What groups keep a promotion waiting for.
         var blockers: [String] = []
@@ -51,6 +71,7 @@ final class GroupFollower {
     }
 
     func end() {
+        isEnded = true
         loop.end()
         source.close()
     }
@@ -70,18 +91,42 @@ final class GroupFollower {
         }
         let round = Round(view, start: target.core.monotonicTime)
         let pause = Int64(target.core.settings[BrokerSettings.mirrorOffsetsMilliseconds])
-        source.describe(view.topics.filter { $0.stage == .draining }.map(\.name)) { [self] result in
+        let questions = Set(wantedQuestions(view)).subtracting(unfinished)
+        unfinished.formUnion(questions)
+        // The offsets of the other brokers do not wait for one that is silent.
+        let timer = target.core.lane.schedule(afterMilliseconds: pause) { [self] in
+            if isEnded || view.isDraining { return }
+            round.isOvertaken = true
+            copyAnswers(round) { finish(0) }
+        }
+        forAll(questions.sorted()) { question, done in
+            ask(question, round) {
+                round.answered.append(question)
+                done()
+            }
+        } then: { [self] in
+            target.core.lane.cancel(timer)
+            copyAnswers(round) { [self] in
+                let isWhole = questions.isSuperset(of: wantedQuestions(view))
+                if isWhole || round.failure != nil { noteOutcome(round) }
+                if round.isOvertaken { return }
+                if !isWhole { round.blockers.append("all brokers of the source have to tell their groups") }
+                watchPromotion(round) { finish(pause) }
+            }
+        }
+    }
+
+    private func wantedQuestions(_ view: MirrorView) -> [Question] {
+        [.metadata] + (view.mirror.groupFilter.isEmpty ? [] : brokers.map(Question.groups))
+    }
+
+    private func ask(_ question: Question, _ round: Round, _ done: @escaping () -> Void) {
+        if case .groups(let node) = question { return readGroups(at: node, round, done) }
+        source.describe(round.view.topics.filter { $0.stage == .draining }.map(\.name)) { [self] result in
             if case .failure(let failure) = result { round.failure = failure.description }
             round.source = try? result.get()
-            let brokers = view.mirror.groupFilter.isEmpty ? [] : round.source?.brokers ?? []
-            forAll(brokers) {
-                readGroups(at: $0.nodeID, round, $1)
-            } then: { [self] in
-                copyOffsets(round) { [self] in
-                    noteOutcome(round)
-                    watchPromotion(round) { finish(pause) }
-                }
-            }
+            brokers = round.source?.brokers.map(\.nodeID) ?? []
+            done()
         }
     }
 
@@ -128,16 +173,28 @@ final class GroupFollower {
         }
     }
 
-    private func copyOffsets(_ round: Round, hasNewReports: Bool = false, _ done: @escaping () -> Void) {
-        let planned = plan.round(round.groups, round.view, reports, now: round.start)
+    private func copyAnswers(_ round: Round, _ done: @escaping () -> Void) {
+        let groups = Array(round.groups[round.copiedCount...])
+        round.copiedCount = round.groups.count
+        let answered = exchange(&round.answered, with: [])
+        copyOffsets(groups, round) { [self] in
+            unfinished.subtract(answered)
+            done()
+        }
+    }
+
+    private func copyOffsets(
+        _ groups: [SourceGroup], _ round: Round, hasNewReports: Bool = false, _ done: @escaping () -> Void
+    ) {
+        let planned = plan.round(groups, round.view, reports, now: round.start)
         if !hasNewReports, planned.needsReports || round.view.isDraining {
             return target.gatherReports { [self] in
                 reports = $0
-                copyOffsets(round, hasNewReports: true, done)
+                copyOffsets(groups, round, hasNewReports: true, done)
             }
         }
         if let problem = planned.problem { round.failure = problem }
-        if round.failure == nil { groupCount = planned.groupCount }
+        round.groupCount += planned.groupCount
         target.commit(planned.commits) { [self] codes in
             takeCommits(planned, codes, round)
             done()
@@ -157,8 +214,7 @@ final class GroupFollower {
                 round.failure = "the offsets of group \(group.groupID) are not committed here (\(code.name))"
             }
         }
-        notes = Self.naming(
-            differing.map(\.groupID), "groups that read in this cluster keep their own offsets")
+        round.differing += differing.map(\.groupID)
         let draining = NameSet(round.view.topics.filter { $0.stage == .draining }.map(\.name))
         let open = differing.filter { group in group.commits.contains { draining.contains($0.topic) } }
         round.blockers =
@@ -176,7 +232,8 @@ final class GroupFollower {
 
     private func noteOutcome(_ round: Round) {
         guard let failure = round.failure else {
-            (trouble, completeTime) = (nil, round.start)
+            (trouble, completeTime, groupCount) = (nil, round.start, round.groupCount)
+            notes = Self.naming(round.differing, "groups that read in this cluster keep their own offsets")
             return plan.keep(round.groups)
         }
         trouble = (MirrorFailure(failure).description, trouble?.since ?? round.start)
