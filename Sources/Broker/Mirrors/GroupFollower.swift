@@ -100,9 +100,9 @@ final class GroupFollower {
             copyAnswers(round) { finish(0) }
         }
         forAll(questions.sorted()) { question, done in
-            ask(question, round) {
+            ask(question, round) { [self] in
                 round.answered.append(question)
-                done()
+                if round.isOvertaken { copyAnswers(round, done) } else { done() }
             }
         } then: { [self] in
             target.core.lane.cancel(timer)
