@@ -23,6 +23,7 @@ public struct MirrorReversal {
     private let limit: Duration
 
     private static let advice = "run the command again to go on"
+    private static let partitionsPerCut = 500
 
     /// - Parameters:
     ///   - status: of the promoted mirror.
@@ -58,18 +59,35 @@ public struct MirrorReversal {
         }
         if folder != nil { try await abortTransactions(in: NameSet(topics.map(\.name))) }
         let groups = folder == nil ? nil : try await CommittedOffsets(former.client)
-        for topic in topics {
-            let stage = known?.topics.first { $0.name == topic.name }.flatMap {
-                MirrorStage(rawValue: $0.stage)
-            }
-            if stage == .cutting || stage?.follows == true { continue }
-            let order = try await prepareCut(topic, folder, groups, report)
-            if folder != nil { try await former.perform(.cut, topics: [order]) }
+        let stages = NameDictionary((known?.topics ?? []).map { ($0.name, $0.stage) }) { first, _ in first }
+        let open = topics.filter { topic in
+            let stage = stages[topic.name].flatMap { MirrorStage(rawValue: $0) }
+            return stage != .cutting && stage?.follows != true
+        }
+        let (own, other) = (try await logs(open, former.client), try await logs(open, promoted.client))
+        var orders: [ManageMirrorRequest.Topic] = []
+        for (index, topic) in open.enumerated() {
+            orders.append(try await prepareCut(topic, (own[index], other[index]), folder, groups, report))
         }
         if folder == nil { return [] }
+        try await cut(orders)
         return try await former.wait(atMost: limit, advice: Self.advice) {
             $0.state != MirrorState.reversing.rawValue && $0.blockers.isEmpty
         }.problems
+    }
+
+    /// In parts that the controller accepts at once.
+    private func cut(_ orders: [ManageMirrorRequest.Topic]) async throws {
+        var (part, count): ([ManageMirrorRequest.Topic], Int) = ([], 0)
+        for order in orders {
+            if count + order.cutOffsets.count > Self.partitionsPerCut, !part.isEmpty {
+                try await former.perform(.cut, topics: part)
+                (part, count) = ([], 0)
+            }
+            part.append(order)
+            count += order.cutOffsets.count
+        }
+        if !part.isEmpty { try await former.perform(.cut, topics: part) }
     }
 
     /// Their records are aborted in the copy or cut off, so their producers must not be able to commit.
@@ -115,15 +133,13 @@ public struct MirrorReversal {
     }
 
     private func prepareCut(
-        _ topic: TopicDescription, _ folder: String?, _ groups: CommittedOffsets?,
+        _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]), _ folder: String?,
+        _ groups: CommittedOffsets?,
         _ report: (Cut) throws -> Void
     )
         async throws -> ManageMirrorRequest.Topic
     {
-        let partitions = topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partition) }
-        let (own, other) = (
-            try await logs(partitions, former.client), try await logs(partitions, promoted.client)
-        )
+        let (own, other) = logs
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
         let retention = try await TopicRetention(of: topic.name, former.client)
         var order = ManageMirrorRequest.Topic(name: topic.name)
@@ -153,16 +169,23 @@ public struct MirrorReversal {
         return order
     }
 
-    private func logs(_ partitions: [TopicPartition], _ client: Client) async throws -> [StoredBatches] {
+    /// The partitions of each topic.
+    private func logs(_ topics: [TopicDescription], _ client: Client) async throws -> [[StoredBatches]] {
+        if topics.isEmpty { return [] }
+        let byTopic = topics.map { topic in
+            topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partition) }
+        }
+        let partitions = Array(byTopic.joined())
         let starts = try await client.offsets(partitions, .earliest)
         let ends = try await client.offsets(partitions, .latest)
-        return try partitions.map { partition in
+        func log(_ partition: TopicPartition) throws -> StoredBatches {
             guard let start = starts[partition]?.offset, let end = ends[partition]?.offset, start <= end
             else {
                 throw CommandFailure("the offsets of \(partition) are not available; \(Self.advice)")
             }
             return StoredBatches(client: client, partition: partition, offsets: start..<end, limit: limit)
         }
+        return try byTopic.map { try $0.map(log) }
     }
 }
 

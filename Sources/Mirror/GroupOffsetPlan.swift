@@ -10,11 +10,16 @@ public struct SourceGroup: Sendable {
         var metadata: String?
     }
 
+    struct Entry: Equatable {
+        let partition: TopicPartition
+        let position: Position
+    }
+
     public let name: String
     let error: ErrorCode
     /// By topic.
     private(set) var topicErrors: NameDictionary<ErrorCode> = [:]
-    private(set) var positions: [(partition: TopicPartition, position: Position)] = []
+    private(set) var positions: [Entry] = []
 
     /// The groups of a response.
     /// - Parameter single: the group of a request before version 8.
@@ -47,7 +52,19 @@ public struct SourceGroup: Sendable {
         if code != .none { topicErrors[topic] = code }
         guard code == .none, offset >= .zero else { return }
         positions.append(
-            (TopicPartition(topic: topic, partition: number), Position(offset: offset, metadata: metadata)))
+            Entry(
+                partition: TopicPartition(topic: topic, partition: number),
+                position: Position(offset: offset, metadata: metadata)))
+    }
+
+    /// An error about the group, or about an offset in one of the mirror's topics.
+    fileprivate func problem(_ view: MirrorView) -> String? {
+        let found = topicErrors.first { name, code in
+            code == .unstableOffsetCommit ? view[name]?.stage == .draining : view[name]?.stage.follows == true
+        }
+        let code = found?.value ?? error
+        if code == .none || code == .groupIDNotFound { return nil }
+        return "the source does not tell the offsets of group \(name) (\(code.name))"
     }
 }
 
@@ -58,6 +75,14 @@ public struct GroupOffsetPlan: Sendable {
         let topicID: TopicID
         let position: SourceGroup.Position
         let time: Duration?
+    }
+
+    /// A group that needs no closer look until it changes, the mirror changes, or a renewal is due.
+    private struct IdleGroup {
+        let positions: [SourceGroup.Entry]
+        let revision: Int64
+        var until: Duration
+        var isMirrored = false
     }
 
     /// The result of comparing the source's groups with what was copied.
@@ -74,6 +99,7 @@ public struct GroupOffsetPlan: Sendable {
     }
 
     private var copied: NameDictionary<[TopicPartition: Copied]> = [:]
+    private var idle: NameDictionary<IdleGroup> = [:]
 
     /// Offsets that do not change are sent again, because the group may be deleted or reset at the target.
     /// During a promotion each round sends all.
@@ -82,52 +108,63 @@ public struct GroupOffsetPlan: Sendable {
     public init() {}
 
     /// What has to be committed now.
-    public func round(_ groups: [SourceGroup], _ view: MirrorView, _ reports: MirrorReports, now: Duration)
+    public mutating func round(
+        _ groups: [SourceGroup], _ view: MirrorView, _ reports: MirrorReports, now: Duration
+    )
         -> Round
     {
         var round = Round()
-        let topics = NameDictionary(
-            uniqueKeysWithValues: view.topics.filter(\.stage.follows).map { ($0.name, $0) })
         for group in groups {
-            let errors = group.topicErrors.filter { name, code in
-                code == .unstableOffsetCommit ? topics[name]?.stage == .draining : topics[name] != nil
+            if let problem = group.problem(view) { round.problem = problem }
+            if let idle = idle[group.name], idle.revision == view.mirror.revision, now < idle.until,
+                idle.positions == group.positions
+            {
+                round.groupCount += idle.isMirrored ? 1 : 0
+            } else {
+                idle[group.name] = compare(group, view, reports, now: now, &round)
             }
-            let error = errors.first?.value ?? group.error
-            if error != .none, error != .groupIDNotFound {
-                round.problem = "the source does not tell the offsets of group \(group.name) (\(error.name))"
-            }
-            let known = copied[group.name] ?? [:]
-            var commits: [MirrorProgressRequest.Commit] = []
-            if group.positions.contains(where: { topics[$0.partition.topic] != nil }) {
-                round.groupCount += 1
-            }
-            for (partition, position) in group.positions {
-                guard let topic = topics[partition.topic],
-                    topic.state.stopReason(of: partition.partition) == nil
-                else { continue }
-                let before = known[partition].flatMap { $0.topicID == topic.image.id ? $0 : nil }
-                let isDraining = topic.stage == .draining
-                if before?.position == position, !isDraining, let time = before?.time,
-                    now - time < Self.renewalTime
-                {
-                    continue
-                }
-                round.needsReports = true
-                // In a source that may have diverged, the offset may stand for other records.
-                guard let report = reports[topic, partition.partition],
-                    report.state == MirrorPartitionState.copying.rawValue
-                else { continue }
-                let offset = min(position.offset, report.highWatermark)
-                let hasMoved = offset != before?.position.offset
-                if hasMoved, isDraining, round.moving.last != group.name { round.moving.append(group.name) }
-                commits.append(
-                    .init(
-                        topic: topic.name, topicID: topic.image.id, partitionIndex: partition.partition,
-                        offset: offset, metadata: position.metadata, mayRewind: hasMoved && before != nil))
-            }
-            if !commits.isEmpty { round.commits.append(.init(groupID: group.name, commits: commits)) }
         }
         return round
+    }
+
+    /// - Returns: nil unless all offsets of the group are copied.
+    private func compare(
+        _ group: SourceGroup, _ view: MirrorView, _ reports: MirrorReports, now: Duration,
+        _ round: inout Round
+    ) -> IdleGroup? {
+        let known = copied[group.name] ?? [:]
+        var commits: [MirrorProgressRequest.Commit] = []
+        var idle = IdleGroup(
+            positions: group.positions, revision: view.mirror.revision, until: now + Self.renewalTime)
+        for entry in group.positions {
+            let (partition, position) = (entry.partition, entry.position)
+            guard let topic = view[partition.topic], topic.stage.follows else { continue }
+            idle.isMirrored = true
+            if topic.state.stopReason(of: partition.partition) != nil { continue }
+            let before = known[partition].flatMap { $0.topicID == topic.image.id ? $0 : nil }
+            let isDraining = topic.stage == .draining
+            var dueTime = now
+            if before?.position == position, !isDraining, let time = before?.time {
+                dueTime = time + Self.renewalTime
+            }
+            idle.until = min(idle.until, dueTime)
+            if dueTime > now { continue }
+            round.needsReports = true
+            // In a source that may have diverged, the offset may stand for other records.
+            guard let report = reports[topic, partition.partition],
+                report.state == MirrorPartitionState.copying.rawValue
+            else { continue }
+            let offset = min(position.offset, report.highWatermark)
+            let hasMoved = offset != before?.position.offset
+            if hasMoved, isDraining, round.moving.last != group.name { round.moving.append(group.name) }
+            commits.append(
+                .init(
+                    topic: topic.name, topicID: topic.image.id, partitionIndex: partition.partition,
+                    offset: offset, metadata: position.metadata, mayRewind: hasMoved && before != nil))
+        }
+        if idle.isMirrored { round.groupCount += 1 }
+        if !commits.isEmpty { round.commits.append(.init(groupID: group.name, commits: commits)) }
+        return idle.until > now ? idle : nil
     }
 
     /// The coordinator has accepted the commits of a group.
@@ -145,6 +182,7 @@ public struct GroupOffsetPlan: Sendable {
     public mutating func keep(_ groups: [SourceGroup]) {
         let names = NameSet(groups.map(\.name))
         copied = copied.filter { names.contains($0.key) }
+        idle = idle.filter { names.contains($0.key) }
     }
 }
 

@@ -204,10 +204,9 @@ public struct MirrorOrder: Sendable {
     }
 
     private func named(in view: MirrorView) throws(MirrorFailure) -> [MirrorView.Topic] {
-        let topics = NameDictionary(uniqueKeysWithValues: view.topics.map { ($0.name, $0) })
         var found: [MirrorView.Topic] = []
         for asked in request.topics {
-            guard let topic = topics[asked.name] else {
+            guard let topic = view[asked.name] else {
                 throw MirrorFailure("mirror \(request.name) has no topic \(asked.name)")
             }
             found.append(topic)

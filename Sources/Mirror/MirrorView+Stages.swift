@@ -104,7 +104,7 @@ public struct PromotionWatch: Sendable {
         topicsTime: Duration?,
         now: Duration, quietTime: Duration
     ) -> UpdateMirrorRequest? {
-        let topics = view.topics.filter { $0.stage == .draining }
+        let topics = view.drainingTopics
         var reasons = PartitionReasons()
         for topic in topics {
             for partition in topic.partitions {

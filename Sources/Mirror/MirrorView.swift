@@ -56,9 +56,15 @@ public struct MirrorView: Sendable {
     public struct Topic: Sendable {
         public let image: TopicImage
         public let state: MirroredTopic
+        public let stage: MirrorStage
+
+        init(image: TopicImage, state: MirroredTopic) {
+            self.image = image
+            self.state = state
+            stage = state.stage
+        }
 
         public var name: String { image.name }
-        public var stage: MirrorStage { state.stage }
         var numbers: Range<Int32> { 0..<Int32(image.partitions.count) }
         public var partitions: [TopicPartition] { numbers.map { TopicPartition(topic: name, partition: $0) } }
 
@@ -78,6 +84,9 @@ public struct MirrorView: Sendable {
     public let mirror: MirrorImage
     /// In the order of their names.
     public let topics: [Topic]
+    /// Those that wait for their promotion.
+    public let drainingTopics: [Topic]
+    private let positions: NameDictionary<Int>
 
     public init?(_ name: String, in metadata: MetadataImage) {
         guard let mirror = metadata.mirrors[name] else { return nil }
@@ -87,7 +96,14 @@ public struct MirrorView: Sendable {
             if let image = metadata.topics[id] { topics.append(Topic(image: image, state: state)) }
         }
         self.topics = topics.sorted { $0.name < $1.name }
+        drainingTopics = self.topics.filter { $0.stage == .draining }
+        positions = NameDictionary(uniqueKeysWithValues: self.topics.enumerated().map { ($1.name, $0) })
     }
+
+    subscript(name: String) -> Topic? { positions[name].map { topics[$0] } }
+
+    /// The pause between checks whose cost grows with the topics: `interval` for each 200, at most six times.
+    public func stretched(_ interval: Int) -> Int64 { Int64(interval * min(1 + topics.count / 200, 6)) }
 
     public var state: MirrorState {
         if topics.contains(where: { $0.stage == .fenced || $0.stage == .cutting }) { return .reversing }
@@ -100,7 +116,7 @@ public struct MirrorView: Sendable {
     }
 
     /// Whether a promotion waits for the source.
-    public var isDraining: Bool { mirror.phase == .promoting || topics.contains { $0.stage == .draining } }
+    public var isDraining: Bool { mirror.phase == .promoting || !drainingTopics.isEmpty }
 
     /// An update that applies only if the mirror is still as it is here.
     func update(_ topics: [UpdateMirrorRequest.Topic] = [], phase: MirrorImage.Phase? = nil)

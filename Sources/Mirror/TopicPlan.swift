@@ -58,30 +58,30 @@ public struct TopicPlan: Sendable {
         let results = NameDictionary((settings?.results ?? []).map { ($0.resourceName, $0) }) { first, _ in
             first
         }
-        let own = NameDictionary(uniqueKeysWithValues: view.topics.map { ($0.name, $0) })
         var (taken, unread): ([String], [String]) = ([], [])
         for name in Self.topics(of: view, source) {
             guard let original = source.topics[name], original.partitionCount > 0 else { continue }
-            if own[name] == nil, metadata.topics[name] != nil {
+            let own = view[name]
+            if own == nil, metadata.topics[name] != nil {
                 taken.append(name)
                 continue
             }
-            var change = own[name]?.change() ?? UpdateMirrorRequest.Topic(name: name)
+            var change = own?.change() ?? UpdateMirrorRequest.Topic(name: name)
             if let result = results[name], result.errorCode == .none {
                 change.settings = Self.differences(result, metadata.configurations[.topic(name)], defaults)
             } else if settings != nil {
                 // With this cluster's retention, a new topic might delete what the source keeps.
                 unread.append("\(name) (\(results[name]?.errorCode.name ?? "no answer"))")
-                if own[name] == nil { continue }
+                if own == nil { continue }
             }
-            if own[name] == nil {
+            if own == nil {
                 change.join(
                     view.mirror.name, stage: view.mirror.phase == .promoting ? .draining : .following,
                     sourceID: original.id)
                 change.set(.since, "\(now)")
             }
             change.partitionCount = Int32(clamping: original.partitionCount)
-            if original.partitionCount > own[name]?.numbers.count ?? 0 || !change.settings.isEmpty {
+            if original.partitionCount > own?.numbers.count ?? 0 || !change.settings.isEmpty {
                 updates.append(view.update([change]))
             }
         }
@@ -89,7 +89,9 @@ public struct TopicPlan: Sendable {
         if !unread.isEmpty {
             problems.append("the source does not tell the settings of \(shortList(unread, limit: 5))")
         }
-        if own.isEmpty, updates.isEmpty, problems.isEmpty { notes.append("no topic of the source matches") }
+        if view.topics.isEmpty, updates.isEmpty, problems.isEmpty {
+            notes.append("no topic of the source matches")
+        }
     }
 
     private static func differences(

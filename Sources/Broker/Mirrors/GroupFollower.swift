@@ -122,7 +122,7 @@ final class GroupFollower {
 
     private func ask(_ question: Question, _ round: Round, _ done: @escaping () -> Void) {
         if case .groups(let node) = question { return readGroups(at: node, round, done) }
-        source.describe(round.view.topics.filter { $0.stage == .draining }.map(\.name)) { [self] result in
+        source.describe(round.view.drainingTopics.map(\.name)) { [self] result in
             if case .failure(let failure) = result { round.failure = failure.description }
             round.source = try? result.get()
             brokers = round.source?.brokers.map(\.nodeID) ?? []
@@ -215,7 +215,7 @@ final class GroupFollower {
             }
         }
         round.differing += differing.map(\.groupID)
-        let draining = NameSet(round.view.topics.filter { $0.stage == .draining }.map(\.name))
+        let draining = NameSet(round.view.drainingTopics.map(\.name))
         let open = differing.filter { group in group.commits.contains { draining.contains($0.topic) } }
         round.blockers =
             open.isEmpty
@@ -248,7 +248,7 @@ final class GroupFollower {
             promotion.block(round.view.isDraining ? reasons : [])
             return done()
         }
-        let partitions = round.view.topics.filter { $0.stage == .draining }.flatMap(\.partitions)
+        let partitions = round.view.drainingTopics.flatMap(\.partitions)
         source.listOffsets(.latest, of: partitions, found) { [self] ends in
             if ends.count < partitions.count { source.askAnotherBroker() }
             let update = promotion.observe(

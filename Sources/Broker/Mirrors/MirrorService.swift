@@ -16,6 +16,8 @@ final class MirrorService: LaneService {
     private var supervisors: NameDictionary<MirrorSupervisor> = [:]
     /// By mirror, shared by the lanes.
     private let throttles: Locked<NameDictionary<ReplicationThrottle>>
+    /// Kept until the metadata change.
+    private var views: NameDictionary<MirrorView> = [:]
     private var hasEnded = false
 
     init?(_ broker: BrokerLane) {
@@ -39,6 +41,7 @@ final class MirrorService: LaneService {
     }
 
     func metadataChanged(_ delta: MetadataDelta) {
+        views = [:]
         if delta.changesMirrors {
             let image = broker.core.metadata.mirrors
             for (name, mirror) in mirrors {
@@ -94,12 +97,19 @@ final class MirrorService: LaneService {
         let chosen = active.first { $0.standing.entries.isEmpty } ?? active.first
         var former = exchange(&supervisors, with: [:])
         for mirror in all where chosen?.id == broker.core.nodeID {
-            guard let view = MirrorView(mirror.name, in: metadata), view.state != .promoted else { continue }
+            if mirror.phase == .ended, MirrorView(mirror.name, in: metadata)?.state == .promoted { continue }
             let supervisor = former.removeValue(forKey: mirror.name) ?? MirrorSupervisor(mirror.name, broker)
             supervisors[mirror.name] = supervisor
-            supervisor.takeView(view)
+            supervisor.takeDefinition(mirror)
         }
         for supervisor in former.values { supervisor.end() }
+    }
+
+    /// Nil if there is no such mirror.
+    func view(_ name: String) -> MirrorView? {
+        if let known = views[name] { return known }
+        views[name] = MirrorView(name, in: broker.core.metadata)
+        return views[name]
     }
 
     /// This lane's part of the broker's report.

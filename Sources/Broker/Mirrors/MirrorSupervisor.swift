@@ -21,12 +21,12 @@ final class MirrorSupervisor {
     init(_ name: String, _ broker: BrokerLane) { target = TargetCluster(name: name, broker: broker) }
 
     /// The mirror or the brokers have changed.
-    func takeView(_ view: MirrorView) {
-        let follows = view.mirror.phase == .following || view.mirror.phase == .promoting
-        if !follows || followers?.topics.source.serves(view.mirror) == false { endFollowers() }
+    func takeDefinition(_ mirror: MirrorImage) {
+        let follows = mirror.phase == .following || mirror.phase == .promoting
+        if !follows || followers?.topics.source.serves(mirror) == false { endFollowers() }
         if follows, followers == nil {
-            let topics = TopicFollower(view.mirror, target)
-            followers = (topics, GroupFollower(view.mirror, target, topics))
+            let topics = TopicFollower(mirror, target)
+            followers = (topics, GroupFollower(mirror, target, topics))
         }
         followers?.topics.loop.wake(afterMilliseconds: Self.passingMilliseconds)
         followers?.groups.loop.wake(afterMilliseconds: Self.passingMilliseconds)
@@ -50,7 +50,8 @@ final class MirrorSupervisor {
         let isPassing = view.topics.contains(where: \.stage.isPassing)
         let pause =
             isPassing
-            ? Self.passingMilliseconds : Int64(core.settings[BrokerSettings.mirrorMetadataMilliseconds])
+            ? Self.passingMilliseconds
+            : view.stretched(core.settings[BrokerSettings.mirrorMetadataMilliseconds])
         target.gatherReports { [self] reports in
             refusal = nil
             guard

@@ -54,6 +54,7 @@ final class MirroredPartition {
         if stage == .draining, topic.stage == .stopping {
             finalLagMilliseconds = report(isPaused: false, now: now).lagMilliseconds
         }
+        if !stage.follows, topic.stage.follows { lag = CopyLag(now: now) }
         (stage, sourceID) = (topic.stage, topic.sourceID)
         acceptedGapEnd = topic.acceptedGapEnd(of: name.partition)
         startTime = max(startTime, topic.sinceMilliseconds)

@@ -19,7 +19,7 @@ struct TargetCluster {
 
     var core: LaneCore { broker.core }
     /// Nil once the mirror is deleted.
-    var view: MirrorView? { MirrorView(name, in: core.metadata) }
+    var view: MirrorView? { broker.service(MirrorService.self).view(name) }
 
     /// - Parameter done: gets the new revision.
     func update(_ update: UpdateMirrorRequest, _ done: @escaping (Result<Int64, CommandRefusal>) -> Void) {

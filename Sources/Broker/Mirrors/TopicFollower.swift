@@ -42,10 +42,11 @@ final class TopicFollower {
         let start = target.core.monotonicTime
         source.describe(nil, attempts: Self.attemptCount) { [self] result in
             guard let view = target.view else { return finish(nil) }
-            let setting =
+            let settings = target.core.settings
+            let pause =
                 view.isDraining
-                ? BrokerSettings.mirrorOffsetsMilliseconds : BrokerSettings.mirrorMetadataMilliseconds
-            let pause = Int64(target.core.settings[setting])
+                ? Int64(settings[BrokerSettings.mirrorOffsetsMilliseconds])
+                : view.stretched(settings[BrokerSettings.mirrorMetadataMilliseconds])
             planTopics(view, result) { [self] plan in
                 notes = plan.notes
                 if plan.updates.isEmpty, plan.problems.isEmpty { completeTime = start }
