@@ -114,7 +114,8 @@ def test_a_broker_joins_follows_and_leads(system, kafka, release):
     assert b"node 1 was last seen running Kafka" in put_key(rest).body
     assert b"the balancer cannot be used" in rest.send("GET", "balance").body
     assert "mirrors cannot be used" in dmq(system, new, f"mirror create m --source {new} --topic t", 1)
-    assert b"share groups cannot be used" in rest.send("POST", "queues/q/topics/events/receive", {}).body
+    refusal = b"share groups cannot be used" if release == "4.4" else b"Share groups are off"
+    assert refusal in rest.send("POST", "queues/q/topics/events/receive", {}).body
     rest.get("metadata/topics/events?consistency=linearizable")
 
     def in_sync():
