@@ -9,6 +9,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness import BROKER_SECONDS
+from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
 
 QUICK = {
@@ -107,8 +108,8 @@ class Site:
 
     def commit(self, offset, group="g"):
         with contextlib.closing(self.consumer(group)) as consumer:
-            consumer.commit(offsets=[TopicPartition("t", 0, offset)], asynchronous=False)
+            commit_offsets(consumer, [TopicPartition("t", 0, offset)])
 
     def committed(self, group="g"):
         with contextlib.closing(self.consumer(group)) as consumer:
-            return consumer.committed([TopicPartition("t", 0)])[0].offset
+            return fetch_offsets(consumer, [TopicPartition("t", 0)])[0].offset

@@ -17,6 +17,7 @@ from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
 from mirror_sites import QUICK, Site
 from rest_client import eventually
 from scripts.frames import request
+from scripts.group_offsets import commit_offsets
 from scripts.ports import free_port
 
 # The newest versions of Kafka 2.1 by API key, for all requests of a mirror.
@@ -215,7 +216,7 @@ def test_a_rehearsal_at_the_target_leaves_no_wrong_offsets_and_takes_no_name(sys
         east.commit(1, group)
         eventually(lambda group=group: west.committed(group) == 1)
     with contextlib.closing(west.consumer("tried")) as consumer:
-        consumer.commit(offsets=[TopicPartition("t", 0, 3, leader_epoch=0)], asynchronous=False)
+        commit_offsets(consumer, [TopicPartition("t", 0, 3, leader_epoch=0)])
     west.admin.delete_consumer_groups(["deleted"])["deleted"].result()
     east.commit(2, "tried")
     assert west.producer().list_topics("t2").topics["t2"].error

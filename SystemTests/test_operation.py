@@ -13,6 +13,7 @@ import confluent_kafka
 import pytest
 
 from harness import AUTHORIZER
+from scripts.group_offsets import fetch_offsets
 from scripts.ports import reserve
 from scripts.rest import Client
 
@@ -249,7 +250,7 @@ def transact(cluster, offset):
     consumer = confluent_kafka.Consumer({**common, "group.id": "billing"})
     producer = confluent_kafka.Producer({**common, "transactional.id": "biller"})
     producer.init_transactions(PATIENCE_SECONDS)
-    (before,) = consumer.committed([confluent_kafka.TopicPartition("events", 0)], PATIENCE_SECONDS)
+    (before,) = fetch_offsets(consumer, [confluent_kafka.TopicPartition("events", 0)])
     producer.begin_transaction()
     producer.produce("events", b"bill", partition=0)
     position = [confluent_kafka.TopicPartition("events", 0, offset)]

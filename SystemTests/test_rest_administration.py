@@ -8,6 +8,7 @@ import pytest
 
 from harness import AUTHORIZER, Broker
 from rest_client import TIMEOUT_SECONDS, Rest, basic, eventually
+from scripts.group_offsets import commit_offsets
 from test_quorum import NODES, free_port
 
 SECURED = {
@@ -256,12 +257,10 @@ def test_a_transaction_is_aborted(system, admin):
     check_abort(system, admin, "stuck")
 
 
-def commit_offsets(admin, partitions, offset):
+def commit_everywhere(admin, partitions, offset):
     consumer = confluent_kafka.Consumer({**client_settings(admin), "group.id": "g"})
     places = [confluent_kafka.TopicPartition("t", partition, offset) for partition in range(partitions)]
-    # A commit is not repeated while the coordinator loads.
-    consumer.committed([confluent_kafka.TopicPartition("t", 0)], TIMEOUT_SECONDS)
-    consumer.commit(offsets=places, asynchronous=False)
+    commit_offsets(consumer, places)
     consumer.close()
 
 
@@ -285,7 +284,7 @@ def test_the_history_has_traffic_latency_lag_and_disk_use(admin):
         admin.post(f"storage/topics/{name}/records", {"records": [{"value": "x" * 100}] * 10}, 201)
     admin.get("storage/topics/t/partitions/0")
     admin.call("DELETE", "metadata/topics/deleted")
-    commit_offsets(admin, 1, 3)
+    commit_everywhere(admin, 1, 3)
     history = history_after_now(admin)
     assert (total(history, "recordsInPerSecond"), total(history, "recordsOutPerSecond")) == (20, 10)
     assert total(history, "bytesInPerSecond") == 2 * total(history, "bytesOutPerSecond") > 2000
@@ -306,7 +305,7 @@ def test_each_node_of_a_secured_cluster_answers_for_all_and_names_missing_broker
     admin.create_topic("t", 3, replicationFactor=3)
     admin.create_topic("single", 3, replicationFactor=1)
     admin.post("storage/topics/t/records", {"records": [{"key": str(key)} for key in range(60)]}, 201)
-    commit_offsets(admin, 3, 1)
+    commit_everywhere(admin, 3, 1)
     eventually(lambda: history_after_now(admin)["points"][-1]["lag"] == 57)
     for one in admins:
         history = one.get("history")

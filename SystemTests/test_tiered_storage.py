@@ -15,6 +15,7 @@ from confluent_kafka.admin import AdminClient, OffsetSpec
 from harness import ROOT, Broker
 from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest, eventually
+from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
 
 pytestmark = pytest.mark.usefixtures("mock_store")
@@ -163,7 +164,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     old.dmq("topic", "create", "plain", "-c", "cleanup.policy=compact")
     written = old.write(900, 3) + old.write(30, 3, commits=False) + old.write(30, 3, commits=True)
     with old.consumer() as consumer:
-        consumer.commit(offsets=offsets([7, 300, 100_000]), asynchronous=False)
+        commit_offsets(consumer, offsets([7, 300, 100_000]))
     old.await_eviction()
     eventually(lambda: old.read(0, 0, 0) == sorted(written))
     check_other_client(old, [one for one in written if one[0] == 0])
@@ -190,7 +191,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     assert "2 topics and 1 group restored" in report
     assert new.read(0, 0, 0) == sorted(written + tail)
     with new.consumer() as consumer:
-        assert [one.offset for one in consumer.committed(offsets(ends), TIMEOUT_SECONDS)] == [7, 300, ends[2]]
+        assert [one.offset for one in fetch_offsets(consumer, offsets(ends))] == [7, 300, ends[2]]
     description = new.dmq("topic", "describe", "events", "plain")
     assert "retention.ms=86400000" in description and "cleanup.policy=compact" in description
     later = new.write(3, 3, commits=True)

@@ -20,6 +20,7 @@ import time
 import confluent_kafka
 from confluent_kafka import admin
 
+from group_offsets import commit_offsets, fetch_offsets
 from records import PATIENCE_SECONDS
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -154,7 +155,7 @@ def commit(bootstrap):
                 first, last = consumer.get_watermark_offsets(place, PATIENCE_SECONDS)
                 offset = first + (last - first) * number // 11
                 places.append(confluent_kafka.TopicPartition(topic, partition, offset, f"note {number}"))
-        consumer.commit(offsets=places, asynchronous=False)
+        commit_offsets(consumer, places)
         consumer.close()
 
 
@@ -165,7 +166,7 @@ def continuations(bootstrap):
         consumer = confluent_kafka.Consumer({"bootstrap.servers": bootstrap, "group.id": f"group {number}"})
         places = [confluent_kafka.TopicPartition(topic, partition)
                   for topic in SETTINGS for partition in partitions(topic)]
-        for place in consumer.committed(places, PATIENCE_SECONDS):
+        for place in fetch_offsets(consumer, places):
             records = read(bootstrap, place.topic, place.partition, place.offset, limit=20)
             found[number, place.topic, place.partition] = (place.metadata, records)
         consumer.close()

@@ -18,6 +18,7 @@ import confluent_kafka
 from backup import dmq as run_dmq
 from backup import interrupt, producer
 from checks import confluent_admin_client, create, eventually
+from group_offsets import fetch_offsets
 from kill import PATIENCE_SECONDS, Broker
 from stored_data import read_partition, reader
 
@@ -171,7 +172,7 @@ def trimming(site):
     site.on_target("restore", site.backup, "-t", "events")
     assert records(site.target, "events") == everything[3:]
     consumer = confluent_kafka.Consumer({"bootstrap.servers": site.target.bootstrap, "group.id": "readers"})
-    assert consumer.committed([confluent_kafka.TopicPartition("events", 0)], PATIENCE_SECONDS)[0].offset == 1
+    assert fetch_offsets(consumer, [confluent_kafka.TopicPartition("events", 0)])[0].offset == 1
     consumer.close()
     site.delete(site.target, "events")
     assert site.restored("events", "--all-records") == everything

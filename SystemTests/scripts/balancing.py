@@ -24,6 +24,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from brokers import CALM_QUORUM
 from cluster import Node
+from group_offsets import fetch_offsets
 from kill import free_port
 
 TOPIC = "events"
@@ -129,7 +130,7 @@ class Scenario:
         self.admin.create_topics([NewTopic(TOPIC, count, 3)])[TOPIC].result()
         # Creates __consumer_offsets.
         consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "readers"})
-        consumer.committed([TopicPartition(TOPIC, 0)], timeout=self.options.patience)
+        fetch_offsets(consumer, [TopicPartition(TOPIC, 0)])
         consumer.close()
         settings = {"enable.idempotence": True, "queue.buffering.max.kbytes": 100_000}
         producer = Producer({"bootstrap.servers": self.bootstrap, **settings})

@@ -21,6 +21,7 @@ import confluent_kafka
 
 import access
 import kill
+from group_offsets import commit_offsets, fetch_offsets
 
 BROKER = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
@@ -218,7 +219,7 @@ def commit(bootstrap):
                 first, end = consumer.get_watermark_offsets(place, kill.PATIENCE_SECONDS)
                 places.append(confluent_kafka.TopicPartition(
                     topic, partition, generator.randint(first, end), f"note {number}"))
-        consumer.commit(offsets=places, asynchronous=False)
+        commit_offsets(consumer, places)
         consumer.close()
 
 
@@ -229,7 +230,7 @@ def committed(bootstrap):
         consumer = confluent_kafka.Consumer({**access.librdkafka(bootstrap), "group.id": f"group-{number}"})
         places = [confluent_kafka.TopicPartition(topic, partition)
                   for topic, count in partitions().items() for partition in range(count)]
-        for place in consumer.committed(places, kill.PATIENCE_SECONDS):
+        for place in fetch_offsets(consumer, places):
             found[number, place.topic, place.partition] = (place.offset, place.metadata)
         consumer.close()
     return found

@@ -18,6 +18,7 @@ import confluent_kafka
 from confluent_kafka import admin
 
 from brokers import Cluster, wait_for
+from group_offsets import ask_coordinator, fetch_offsets
 from kill import PATIENCE_SECONDS, free_port
 from replicas import online_count
 
@@ -59,7 +60,7 @@ def read(cluster, group, topic, partition, limit=None):
         "bootstrap.servers": cluster.bootstrap, "group.id": group, "auto.offset.reset": "earliest",
         "enable.auto.commit": False, "enable.partition.eof": True, "isolation.level": "read_committed"})
     place = confluent_kafka.TopicPartition(topic, partition)
-    committed = consumer.committed([place], PATIENCE_SECONDS)[0].offset
+    committed = fetch_offsets(consumer, [place])[0].offset
     consumer.assign([confluent_kafka.TopicPartition(
         topic, partition, committed if committed >= 0 else confluent_kafka.OFFSET_BEGINNING)])
     count, last = 0, None
@@ -71,7 +72,7 @@ def read(cluster, group, topic, partition, limit=None):
             break
         count, last = count + 1, message
     if last:
-        consumer.commit(message=last, asynchronous=False)
+        ask_coordinator(lambda: consumer.commit(message=last, asynchronous=False))
     consumer.close()
     return count
 

@@ -14,6 +14,7 @@ from confluent_kafka import admin
 from brokers import Cluster, wait_for
 from browser import Browser
 from console import Person
+from group_offsets import commit_offsets
 from kill import PATIENCE_SECONDS
 from monitoring import page, samples
 
@@ -65,7 +66,7 @@ def scrape(cluster):
     consumer = confluent_kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "all"})
     for name in names:
         offsets = [confluent_kafka.TopicPartition(name, partition, 1) for partition in range(10)]
-        consumer.commit(offsets=offsets, asynchronous=False)
+        commit_offsets(consumer, offsets)
     results.append(measure("a group that lags in every partition"))
     assert sum(samples(cluster, "dmq_consumer_lag_records").values()) == 20_000
     return all(results)

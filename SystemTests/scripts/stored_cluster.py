@@ -23,6 +23,7 @@ from confluent_kafka import TopicPartition
 
 from brokers import CALM_QUORUM
 from checks import confluent_admin_client
+from group_offsets import ask_coordinator, commit_offsets
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
 
@@ -194,7 +195,9 @@ def read_group(nodes):
         confluent_admin_client(nodes.bootstrap),
         [confluent_kafka.ConsumerGroupTopicPartitions(GROUP)],
     )
-    group = admin.list_consumer_group_offsets(request)[GROUP].result(PATIENCE_SECONDS)
+    group = ask_coordinator(
+        lambda: admin.list_consumer_group_offsets(request)[GROUP].result(PATIENCE_SECONDS)
+    )
     return sorted([place.partition, place.offset] for place in group.topic_partitions)
 
 
@@ -240,9 +243,8 @@ def record(program, scratch, release):
     consumer = confluent_kafka.Consumer(
         {"bootstrap.servers": nodes.bootstrap, "group.id": GROUP, "log_level": 0}
     )
-    consumer.commit(
-        offsets=[TopicPartition(TOPIC, partition, 10 + 2 * partition) for partition in PARTITIONS],
-        asynchronous=False,
+    commit_offsets(
+        consumer, [TopicPartition(TOPIC, partition, 10 + 2 * partition) for partition in PARTITIONS]
     )
     consumer.close()
     wait_for_markers(nodes, 14)

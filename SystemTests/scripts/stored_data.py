@@ -20,6 +20,7 @@ import zstandard
 from checks import confluent_admin_client, create, eventually
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource, ConfigSource
+from group_offsets import ask_coordinator
 from interfaces import rest
 from records import CODECS, PATIENCE_SECONDS
 
@@ -166,7 +167,7 @@ def read(bootstrap):
     consumer.close()
     for group in GROUPS:
         request = [confluent_kafka.ConsumerGroupTopicPartitions(group)]
-        offsets = admin.list_consumer_group_offsets(request)[group].result(PATIENCE_SECONDS)
+        offsets = ask_coordinator(lambda: admin.list_consumer_group_offsets(request)[group].result(PATIENCE_SECONDS))
         found["groups"][group] = {f"{place.topic}-{place.partition}": place.offset for place in offsets.topic_partitions}
     found["keys"] = json.loads(rest(bootstrap, KEYS))
     return json.loads(json.dumps(found))
