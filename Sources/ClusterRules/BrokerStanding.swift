@@ -77,6 +77,11 @@ public struct BrokerStanding: Hashable, Sendable {
     /// Whether a fault lasts.
     public var isFaulty: Bool { entries.contains { $0.phase == .faulty } }
 
+    /// Whether the last fault is so recent that another would count as repeated.
+    public func remembersFault(now: Timestamp) -> Bool {
+        faultCount > 0 && now.rawValue.subtractingSaturated(lastFault.rawValue) < Self.memoryMilliseconds
+    }
+
     /// For how long the broker must be well before it leads again.
     public func probation(first: Duration) -> Duration {
         first * (1 << Int(min(max(faultCount, 1) - 1, Self.maximumDoublings)))
@@ -98,8 +103,7 @@ public struct BrokerStanding: Hashable, Sendable {
         var next = self
         next.entries = new
         if next.isFaulty, !isFaulty {
-            let isRepeated = now.rawValue.subtractingSaturated(lastFault.rawValue) < Self.memoryMilliseconds
-            next.faultCount = isRepeated ? faultCount.addingSaturated(1) : 1
+            next.faultCount = remembersFault(now: now) ? faultCount.addingSaturated(1) : 1
         }
         if next.isFaulty || isFaulty { next.lastFault = now }
         if new.contains(where: { $0.phase == .faulty && !entries.contains($0) }) { next.faultOffset = offset }

@@ -17,6 +17,8 @@ final class BrokerDemotions {
     private var changing: Set<Int32> = []
     /// The brokers that are well again and still lack leaderships, with the attempts that are left.
     private var owed: [Int32: (attempts: Int, due: UInt64)] = [:]
+    /// The brokers that have sent a heartbeat since this node became the active controller.
+    private var seen: Set<Int32> = []
 
     /// An idle node fetches the metadata log only so often: every 200 ms, or 500 ms if it is Kafka's.
     private static let shortestQuiet = Duration.milliseconds(600)
@@ -38,13 +40,23 @@ final class BrokerDemotions {
         timer = nil
         judge = DemotionJudge()
         owed = [:]
+        seen = []
     }
 
     /// A heartbeat was accepted.
     func note(_ report: FaultReport, of brokerID: Int32) {
+        if seen.insert(brokerID).inserted { resumeReturn(of: brokerID) }
         if judge.note(report, of: brokerID) { return review() }
         // Fencing demotes a broker without any report, and that probation must end too.
         if controller.image.brokers[brokerID]?.standing.entries.isEmpty == false { scheduleReview() }
+    }
+
+    /// The previous controller may have ended the broker's demotion, and failed before the leaders returned.
+    private func resumeReturn(of id: Int32) {
+        guard let standing = controller.image.brokers[id]?.standing, standing.entries.isEmpty,
+            standing.remembersFault(now: Timestamp(core.lane.timeSource.wallClockMilliseconds()))
+        else { return }
+        restoreLeaders(of: id, attempts: Self.restoreAttempts)
     }
 
     private func review() {
@@ -90,9 +102,7 @@ final class BrokerDemotions {
             let left = verdict.entries.map(\.directory)
             guard before.contains(where: { !left.contains($0.directory) }) else { return }
             core.logger.log(.info, "demotion ended", [LogField("broker", id)])
-            if core.settings[BrokerSettings.autoLeaderRebalance] {
-                restoreLeaders(of: id, attempts: Self.restoreAttempts)
-            }
+            restoreLeaders(of: id, attempts: Self.restoreAttempts)
         }
     }
 
@@ -113,6 +123,7 @@ final class BrokerDemotions {
 
     private func restoreLeaders(of id: Int32, attempts: Int) {
         owed[id] = nil
+        guard core.settings[BrokerSettings.autoLeaderRebalance] else { return }
         controller.submit(BalanceLeaders(restoring: id)) { [weak self] result in
             guard let self, case .success(let outcome) = result else { return }
             if outcome.count > 0 {

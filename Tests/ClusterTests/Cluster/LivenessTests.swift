@@ -85,4 +85,27 @@ struct LivenessTests {
         #expect(wasDown && hasReturned)
         #expect(check.simulation.trace.all.contains { $0.contains("leaders moved back") })
     }
+
+    @Test("the next controller returns the leaderships that a failed one has owed")
+    func returnAfterFailover() throws {
+        let check = try LivenessCheck(.isolation, of: .otherBroker, seed: 1)
+        let simulation = check.simulation
+        var (wasDemoted, hasCrashed) = (false, false)
+        simulation.plantInNode = { [unowned simulation] node in
+            guard !hasCrashed, let host = node.host, host.controller.isActive else { return }
+            if !host.demotions.isEmpty { wasDemoted = true }
+            guard wasDemoted, host.demotions.isEmpty else { return }
+            hasCrashed = true
+            let server = simulation.machine(node.id)
+            simulation.noteLostPower(of: server.id)
+            simulation.schedule(after: 0) { simulation.crash(server, losesPower: true) }
+        }
+        simulation.awaitsEndOfDemotions = true
+        #expect(check.run() == nil)
+        let victim = try #require(check.victim?.id)
+        let afterCrash = simulation.trace.all.drop { !$0.contains("loses its power") }
+        #expect(
+            afterCrash.contains { $0.contains("leaders moved back") && $0.contains("broker=\(victim)") },
+            "\(afterCrash.joined(separator: "\n"))")
+    }
 }
