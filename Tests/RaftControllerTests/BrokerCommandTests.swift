@@ -118,7 +118,7 @@ struct BrokerCommandTests {
             CreateTopics(topics: [
                 .init(
                     name: "a", assignments: [0: [1, 2]],
-                    configuration: ["unclean.leader.election.enable": "true"]),
+                    configuration: ["unclean.leader.election.enable": " True "]),
                 .init(name: "b", assignments: [0: [1, 2]]),
             ]))
         for name in ["a", "b"] {

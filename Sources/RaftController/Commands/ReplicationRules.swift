@@ -31,17 +31,18 @@ struct ReplicationRules {
         configurations = image.configurations
         let stored = configurations[.allBrokers]
         var isSynced = stored[Self.durabilitySetting].map(Self.isSynced) ?? policy.acknowledgesOnlySynced
-        var minimum = stored[Self.minimumSetting].flatMap { Int($0) } ?? policy.minimumInSyncReplicas
+        var minimum = StoredSetting.integer(stored[Self.minimumSetting]) ?? policy.minimumInSyncReplicas
         // Brokers can override these settings. Assume the weakest value of any broker, because that broker
         // may be the leader and would then commit records under its own settings.
         for broker in image.brokers.sorted {
             let own = configurations[.broker(broker.id)]
-            if let value = own[Self.minimumSetting].flatMap({ Int($0) }) { minimum = min(minimum, value) }
+            if let value = StoredSetting.integer(own[Self.minimumSetting]) { minimum = min(minimum, value) }
             if let value = own[Self.durabilitySetting], !Self.isSynced(value) { isSynced = false }
         }
         usual = Topic(
             minimumInSyncReplicas: minimum,
-            allowsUncleanLeaders: stored[Self.uncleanSetting].map(Self.isTrue) ?? policy.allowsUncleanLeaders,
+            allowsUncleanLeaders: stored[Self.uncleanSetting].map(StoredSetting.isTrue)
+                ?? policy.allowsUncleanLeaders,
             tracksEligibleLeaders: image.tracksEligibleLeaders, acknowledgesOnlySynced: isSynced)
     }
 
@@ -49,13 +50,13 @@ struct ReplicationRules {
         let own = configurations[.topic(topic)]
         if own.isEmpty { return usual }
         var result = usual
-        if let value = own[Self.minimumSetting].flatMap({ Int($0) }) { result.minimumInSyncReplicas = value }
-        if let value = own[Self.uncleanSetting] { result.allowsUncleanLeaders = Self.isTrue(value) }
+        if let value = StoredSetting.integer(own[Self.minimumSetting]) {
+            result.minimumInSyncReplicas = value
+        }
+        if let value = own[Self.uncleanSetting] { result.allowsUncleanLeaders = StoredSetting.isTrue(value) }
         if let value = own[Self.durabilitySetting] { result.acknowledgesOnlySynced = Self.isSynced(value) }
         return result
     }
 
-    private static func isSynced(_ text: String) -> Bool { text.lowercased() == "synced" }
-
-    private static func isTrue(_ text: String) -> Bool { text.lowercased() == "true" }
+    private static func isSynced(_ text: String) -> Bool { StoredSetting.word(text) == "synced" }
 }

@@ -10,12 +10,12 @@ public enum TieringRules {
 
     /// Whether a topic with these settings of its own has `remote.storage.enable`.
     public static func isTiered(_ settings: [String: String]) -> Bool {
-        isTrue(settings["remote.storage.enable"])
+        StoredSetting.isTrue(settings["remote.storage.enable"])
     }
 
     /// Whether its uploads are stopped.
     public static func isFrozen(_ settings: [String: String]) -> Bool {
-        isTrue(settings["remote.log.copy.disable"])
+        StoredSetting.isTrue(settings["remote.log.copy.disable"])
     }
 
     /// The folder that a topic with these settings is still taking over, if any.
@@ -55,7 +55,7 @@ public enum TieringRules {
             throw CommandRefusal(.invalidConfig, "\(restoreKey) can only be set when a topic is created")
         }
         guard isTiered(old), !isTiered(new) else { return [] }
-        guard isTrue(new["remote.log.delete.on.disable"]) else {
+        guard StoredSetting.isTrue(new["remote.log.delete.on.disable"]) else {
             throw CommandRefusal(
                 .invalidConfig,
                 "switching remote.storage.enable off deletes the uploaded records; confirm that with "
@@ -64,12 +64,5 @@ public enum TieringRules {
             )
         }
         return [RemoteLogsImage.record(folder: nil, of: id)]
-    }
-
-    /// The text is a valid Boolean, in any case and possibly with spaces.
-    private static func isTrue(_ text: String?) -> Bool {
-        guard let text else { return false }
-        let letters: String = text.filter(\.isLetter)
-        return letters.lowercased() == "true"
     }
 }
