@@ -231,12 +231,3 @@ final class SourceCluster {
         }
     }
 }
-
-/// Starts work for all elements, and calls `done` when all of it has called back. On one lane.
-func forAll<Element>(
-    _ elements: [Element], _ work: (Element, @escaping () -> Void) -> Void, then done: @escaping () -> Void
-) {
-    let gathering = GatheredAnswers<Bool>(count: elements.count) { _ in done() }
-    for (number, element) in elements.enumerated() { work(element) { gathering.recordAnswer(true, number) } }
-    gathering.finishIfEmpty()
-}
