@@ -74,7 +74,9 @@ def test_every_fault_of_chaos_has_a_case(system):
 def test_health_and_overview_name_the_cause_and_the_remedy(system, fault):
     directory = system.new_path("cluster")
     up, addresses = start_local_cluster(system, directory)
-    leader = wait_for("a leader", lambda: max(http(addresses[1], "/api/v1/raft/status")[1]["leaderId"], 0))
+    leader = wait_for(
+        "a leader", lambda: max(http(addresses[1], "/api/v1/raft/status")[1].get("leaderId", 0), 0)
+    )
     node = leader % 3 + 1 if fault == "kill {node}" else leader
     peer, witness = sorted(set(addresses) - {node})
     names = {"node": node, "peer": peer, "others": f"{peer}, {witness}"}
@@ -114,7 +116,11 @@ def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
     assert "would vote no more" in cluster.dmq("cluster", "remove-controller", "3", "--dry-run")
     cluster.stop(3)
     wait_for("the voter's state", lambda: voter_states(cluster).get(3) == "UNREACHABLE")
-    wait_for("one cause, three consequences, the summary", lambda: len(cluster.health().splitlines()) == 5)
+    # Advice depends on the machine, such as on its free disk space.
+    wait_for(
+        "one cause, three consequences, the summary",
+        lambda: sum(not line.startswith("advice:") for line in cluster.health().splitlines()) == 5,
+    )
     top = wait_for("agreement", lambda: agreed_problem(system, cluster.addresses[1]))
     assert top["message"] == "Broker 3 is offline: its process does not run."
     assert "and 17 more are not in sync on broker 3" in top["details"][-1]
@@ -134,7 +140,7 @@ def test_one_broker_down_is_one_problem_and_two_are_no_majority(system):
     assert top["message"].lower() == cause + "."
     assert cluster.http(1, "/api/v1/overview")[1]["unreachableNodes"] == [2, 3]
     for words in ("cluster info", "cluster quorum", "topic create later", "topic alter events -p 30"):
-        said = cluster.dmq(*words.split(), "--timeout", "2s", status=1)
+        said = cluster.dmq(*words.split(), "--timeout", "4s", status=1)
         assert cause in said
         assert "controller\n" not in said
 

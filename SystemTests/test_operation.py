@@ -13,6 +13,7 @@ import confluent_kafka
 import pytest
 
 from harness import AUTHORIZER
+from scripts.busy_machine import CALM_QUORUM
 from scripts.group_offsets import fetch_offsets
 from scripts.ports import reserve
 from scripts.rest import Client
@@ -23,10 +24,7 @@ SETTINGS = {
     "offsets.topic.num.partitions": "4",
     "transaction.state.log.num.partitions": "4",
     "group.initial.rebalance.delay.ms": "0",
-    # Kafka's time-outs, for a machine that is busy with other tests.
-    "controller.quorum.fetch.timeout.ms": "2000",
-    "controller.quorum.election.timeout.ms": "1000",
-    "controller.quorum.request.timeout.ms": "2000",
+    **CALM_QUORUM,
 }
 WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
 
@@ -328,6 +326,7 @@ def test_the_balancer_is_shown_paused_cancelled_and_awaited_by_command_and_rest(
     assert cluster.dmq("cluster", "balance", "--pause").startswith("paused: ")
     cluster.start(3)
     rest = Client(cluster.addresses[2])
+    wait_for("all sizes", lambda: sum(one["bytes"] for one in cluster.balance()["brokers"]) >= 18_000_000)
     plan = wait_for("a plan", lambda: (status := cluster.balance("--dry-run"))["remainingBytes"] and status)
     assert {move["target"] for move in plan["moves"]} == {3}
     assert rest.post("/api/v1/balance/start?dryRun=true", None, 200)["moves"] == plan["moves"]

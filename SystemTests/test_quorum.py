@@ -25,9 +25,10 @@ def free_port():
 
 def wait_for(what, condition):
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
+    while not (found := condition()):
         assert time.monotonic() < deadline, f"waited in vain until {what}"
         time.sleep(0.2)
+    return found
 
 
 class Cluster:
@@ -88,8 +89,11 @@ class Cluster:
         return finished.stdout
 
     def quorum(self):
-        finished = self.dmq("cluster", "quorum", "--json")
-        return json.loads(finished.stdout) if finished.returncode == 0 else {"nodes": []}
+        def ask():
+            finished = self.dmq("cluster", "quorum", "--json")
+            return finished.returncode == 0 and json.loads(finished.stdout)
+
+        return wait_for("the quorum has a leader", ask)
 
     def disks(self):
         """The directory IDs of the voters, by node."""

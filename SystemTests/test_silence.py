@@ -13,6 +13,7 @@ SETTINGS = {
     "replica.lag.time.max.ms": 600_000,
     "dmq.broker.probation.ms": 2000,
     "dmq.broker.silence.timeout.ms": 3000,
+    "dmq.disk.timeout.ms": 3_600_000,
     "controller.quorum.fetch.timeout.ms": 2000,
     "controller.quorum.request.timeout.ms": 2000,
 }

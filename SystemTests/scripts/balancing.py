@@ -22,7 +22,7 @@ from pathlib import Path
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from brokers import CALM_QUORUM
+from busy_machine import CALM_QUORUM, assignments
 from cluster import Node
 from group_offsets import fetch_offsets
 from kill import free_port
@@ -80,7 +80,7 @@ class Scenario:
         ports = [free_port() for _ in range(4)]
         self.nodes = [Node(options.program, f"{directory}/node", n, ports[:3]) for n in (1, 2, 3)]
         self.nodes.append(Node.joining(options.program, f"{directory}/node", 4, ports[3], ports[0]))
-        settings = options.set + (CALM_QUORUM if options.calm else [])
+        settings = options.set + (assignments(CALM_QUORUM) if options.calm else [])
         settings += ["dmq.balancer.lost.broker.ms=5000"] if options.lose else []
         for node in self.nodes:
             node.command += [word for setting in settings for word in ("--set", setting)]

@@ -7,18 +7,13 @@ import time
 from confluent_kafka import KafkaException, admin
 
 import access
+from busy_machine import CALM_QUORUM, assignments
 from kill import PATIENCE_SECONDS, Broker
 
 
 # Each partition is on one broker, also those of coordinators: what they ask each other is what is looked at.
 ONE_REPLICA = [
     "default.replication.factor=1", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1"]
-
-# Kafka's own time-outs of the quorum. With dmq's, of half a second, elections never end where scripts, clients and
-# brokers share a processor that is busy with other things: there a second passes before a broker has its turn.
-CALM_QUORUM = [
-    "controller.quorum.fetch.timeout.ms=2000", "controller.quorum.election.timeout.ms=1000",
-    "controller.quorum.request.timeout.ms=2000"]
 
 
 def wait_for(what, condition, seconds=PATIENCE_SECONDS):
@@ -38,7 +33,7 @@ class Cluster:
     With `links` the brokers and their clients reach each other through them."""
 
     def __init__(self, program, directory, settings, count=1, links=None, replication=ONE_REPLICA,
-                 quorum=CALM_QUORUM):
+                 quorum=assignments(CALM_QUORUM)):
         os.makedirs(directory, exist_ok=True)
         self.brokers = [
             Broker(program, directory if count == 1 else os.path.join(directory, f"{number + 1}"), settings)

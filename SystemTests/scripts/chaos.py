@@ -86,6 +86,11 @@ class Cluster:
         found = json.loads(self.get(via, f"/api/v1/metadata/topics/{topic}"))["partitions"]
         return [(partition["leader"], sorted(partition["isr"])) for partition in found]
 
+    def is_whole(self):
+        """Whether all replicas are in sync, and the preferred ones lead."""
+        found = json.loads(self.get(1, f"/api/v1/metadata/topics/{TOPIC}"))["partitions"]
+        return all(one["leader"] == one["replicas"][0] and len(one["isr"]) == 3 for one in found)
+
     def create(self, topic, *options):
         count = str(PARTITION_COUNT)
         created = self.dmq("topic", "create", topic, "--partitions", count, "--replicas", "3", *options)
@@ -151,7 +156,7 @@ def check_reports(cluster, node, other, trouble, problem):
 
 def check_fault(cluster, writer, name, strikes_controller):
     arguments, trouble, event, problem = FAULTS[name]
-    before = cluster.partitions(1)
+    wait_for("the preferred leaders", cluster.is_whole)
     controller = wait_for("a controller", lambda: max(cluster.overview(1)["controllerId"], 0))
     node = controller if strikes_controller else controller % 3 + 1
     other = node % 3 + 1
@@ -180,7 +185,7 @@ def check_fault(cluster, writer, name, strikes_controller):
         assert [in_sync for _, in_sync in cluster.partitions(other)] == [others] * PARTITION_COUNT
 
     end(chaos)
-    wait_for("the leaders return", lambda: cluster.partitions(1) == before)
+    wait_for("the leaders return", cluster.is_whole)
     wait_for("health", lambda: cluster.dmq("cluster", "health").returncode == 0)
     if event:
         recovery = "has free space again" if name == "full" else "has recovered"
@@ -257,7 +262,6 @@ def main():
         return check_saturation(Cluster(options.program, options.directory, settings), options.seconds)
     cluster = Cluster(options.program, options.directory, options.set)
     cluster.create(TOPIC)
-    wait_for("three in-sync replicas", lambda: all(len(in_sync) == 3 for _, in_sync in cluster.partitions(1)))
     writer = Writer(cluster.bootstrap)
     writer.start()
     writer.wait_for_new_records()

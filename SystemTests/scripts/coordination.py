@@ -290,6 +290,10 @@ def main():
         user.start()
     try:
         counts = torment(cluster, arguments.seconds)
+        # A slow machine needs longer for histories that are worth checking.
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while sum(user.answered for user in users) <= 10 * arguments.seconds and time.monotonic() < deadline:
+            counts += torment(cluster, 1)
         # Nothing fails any more: all are served.
         before = [user.answered for user in users]
         deadline = time.monotonic() + PATIENCE_SECONDS

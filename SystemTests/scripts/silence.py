@@ -25,6 +25,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 import namespaces
 from brokers import wait_for
+from group_offsets import ask_coordinator
 
 TOPIC = "numbers"
 BROKERS, CONTROLLERS = 9092, 9093
@@ -142,12 +143,9 @@ def group_of(admin, node):
     """A group whose coordinator is the node."""
     for number in range(100):
         name = f"group-{number}"
-        try:
-            described = admin.describe_consumer_groups([name])[name].result(PATIENCE_SECONDS)
-        except KafkaException:
-            # The coordinators are still starting.
-            time.sleep(0.2)
-            continue
+        described = ask_coordinator(
+            lambda name=name: admin.describe_consumer_groups([name])[name].result(PATIENCE_SECONDS)
+        )
         if described.coordinator.id == node.number:
             return name
     raise AssertionError(f"node {node.number} coordinates no group")

@@ -1,4 +1,3 @@
-import Base
 import Foundation
 import Testing
 
@@ -9,12 +8,18 @@ final class ClusterProcesses {
     private var processes: [Int: Process] = [:]
     private var settings: [Int: [String]] = [:]
 
+    /// Other tests share the processors and the disk, which is no reason for an election or a demotion.
+    private static let patience = [
+        "controller.quorum.fetch.timeout.ms=2000", "controller.quorum.election.timeout.ms=1000",
+        "controller.quorum.request.timeout.ms=2000", "dmq.disk.timeout.ms=3600000",
+    ]
+
     /// - Parameters:
     ///   - voters: node IDs of those that keep the metadata from the beginning.
     ///   - others: that follow them.
     ///   - settings: further settings of each voter.
     init(voters: [Int], others: [Int] = [], settings: (Int) -> [String] = { _ in [] }) throws {
-        for id in voters { ports[id] = try Self.freePort() }
+        for id in voters { ports[id] = try Ports.reserve() }
         let named = voters.map { "\($0)@127.0.0.1:\(port($0))" }.joined(separator: ",")
         for id in voters { try start(id, ["controller.quorum.voters=\(named)"] + settings(id)) }
         for id in others { try join(id, knowing: voters) }
@@ -22,13 +27,13 @@ final class ClusterProcesses {
 
     /// Starts a single node that is configured without any other nodes.
     init(alone id: Int, _ settings: [String] = []) throws {
-        ports[id] = try Self.freePort()
+        ports[id] = try Ports.reserve()
         try start(id, settings)
     }
 
     /// Starts one more node, which is told where some others listen.
     func join(_ id: Int, knowing others: [Int], _ settings: [String] = []) throws {
-        ports[id] = try Self.freePort()
+        ports[id] = try Ports.reserve()
         let known = others.map { "127.0.0.1:\(port($0))" }.joined(separator: ",")
         try start(id, ["controller.quorum.bootstrap.servers=\(known)"] + settings)
     }
@@ -36,7 +41,7 @@ final class ClusterProcesses {
     /// Starts a node that was stopped, as it was started before.
     /// - Parameter moves: to another port.
     func startAgain(_ id: Int, moves: Bool = false) throws {
-        if moves { ports[id] = try Self.freePort() }
+        if moves { ports[id] = try Ports.reserve() }
         try start(id, settings[id] ?? [])
     }
 
@@ -50,48 +55,11 @@ final class ClusterProcesses {
 
     func address(_ id: Int) -> String { "127.0.0.1:\(port(id))" }
 
-    /// A port at which nothing listens, like the two behind it: nodes have to be told of each other before
-    /// they do. It stays free while a node starts anew, as the kernel gives outgoing connections higher ones.
-    static func freePort() throws -> Int {
-        while true {
-            let number = portCount.withLock { count in
-                count += 1
-                return Int(getpid()) + count
-            }
-            let first = 20_000 + number % 3_000 * 4
-            let areFree = (first..<first + 3).allSatisfy { port in
-                (try? withReservedPort(port) { _ in true }) ?? false
-            }
-            if areFree { return first }
-        }
-    }
-
-    private static let portCount = Locked(0)
-
-    /// Runs `body` with a port at which connections are refused: it is bound, but nothing listens.
-    /// - Parameter port: 0: any.
-    static func withReservedPort<Value>(_ port: Int = 0, _ body: (Int) throws -> Value) throws -> Value {
-        let socket = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { close(socket) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_addr.s_addr = inet_addr("127.0.0.1")
-        address.sin_port = UInt16(port).bigEndian
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let result = withUnsafeMutablePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                bind(socket, $0, length) == 0 ? getsockname(socket, $0, &length) : -1
-            }
-        }
-        guard result == 0 else { throw POSIXError(POSIXErrorCode(rawValue: errno) ?? .EADDRINUSE) }
-        return try body(Int(UInt16(bigEndian: address.sin_port)))
-    }
-
     private func start(_ id: Int, _ settings: [String]) throws {
         let process = Programs.process(
             Programs.built("dmq"),
             ["server", "--listen", "127.0.0.1:\(port(id))", "--data-dir", directory / "data-\(id)"]
-                + (["node.id=\(id)"] + settings).flatMap { ["--set", $0] })
+                + (["node.id=\(id)"] + Self.patience + settings).flatMap { ["--set", $0] })
         let log = directory / "log-\(id)"
         try Data().write(to: URL(fileURLWithPath: log))
         process.standardOutput = FileHandle.nullDevice
@@ -126,10 +94,10 @@ final class ClusterProcesses {
             Programs.built("dmq"), arguments, environment: ["DMQ_BOOTSTRAP": "127.0.0.1:\(port(id))"])
     }
 
-    /// Asks until the answer is as it should be; each attempt is a program's run.
+    /// Asks until the answer is as it should be.
     func wait(_ what: String, at id: Int, _ arguments: String..., until isGood: (Finished) -> Bool) throws {
         var last: Finished?
-        for _ in 0..<300 {
+        for _ in Attempts() {
             let found = try Programs.run(
                 Programs.built("dmq"), arguments + ["--timeout", "5s"],
                 environment: ["DMQ_BOOTSTRAP": "127.0.0.1:\(port(id))"])

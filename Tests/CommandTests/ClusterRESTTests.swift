@@ -33,9 +33,9 @@ struct ClusterRESTTests {
         // A leader that resigns knows no leader from then on. A follower returns to the old one in between.
         let leader = try #require(try ask(cluster, 1, "raft/status").1["leaderId"] as? Int)
         try cluster.dmq("acl", "add", "ANONYMOUS", "describe", "cluster", "--deny", at: 1)
-        try #require(try (0..<1_000).contains { _ in try ask(cluster, leader, "raft/status").0 == 403 })
+        try #require(try Attempts().contains { _ in try ask(cluster, leader, "raft/status").0 == 403 })
         cluster.stop(3 - leader)
-        let isLeaderless = try (0..<5_000).contains { _ in
+        let isLeaderless = try Attempts().contains { _ in
             let refusal = try ask(cluster, leader, "metadata/topics/t?forward=false", method: "DELETE").1
             return "\(refusal)".contains("No controller is known")
         }

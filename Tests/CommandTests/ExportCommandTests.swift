@@ -101,7 +101,8 @@ struct ExportCommandTests {
         #expect(!output.fileHandleForReading.availableData.isEmpty)
         try broker.dmq("topic", "create", "later")
         var found = try query("SELECT topic FROM topics")
-        for _ in 0..<500 where !found.contains("later") {
+        for _ in Attempts() {
+            if found.contains("later") { break }
             #expect(found.contains("events"), "a reader has seen a part of an export")
             found = try query("SELECT topic FROM topics")
         }

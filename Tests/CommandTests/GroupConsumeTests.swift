@@ -93,7 +93,7 @@ struct GroupConsumeTests {
         }
         func wait(_ what: String, until isTrue: () throws -> Bool) throws {
             // Each look is a program's run, or takes a file.
-            for _ in 0..<300 {
+            for _ in Attempts() {
                 if try isTrue() { return }
                 try broker.dmq("topic", "list")
             }

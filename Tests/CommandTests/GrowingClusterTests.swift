@@ -5,7 +5,7 @@ import Testing
 @Suite("A node that began alone", .serialized)
 struct GrowingClusterTests {
     /// Short, so that brokers are missed soon.
-    private static let sessions = ["broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=1500"]
+    private static let sessions = ["broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=5000"]
 
     private func voters(_ found: Finished) -> [Int] {
         let nodes = (try? found.objects().first?["nodes"] as? [NSDictionary]) ?? []
@@ -30,7 +30,7 @@ struct GrowingClusterTests {
             $0.text.components(separatedBy: "online").count == 4
         }
         let misled = try cluster.dmq(
-            "cluster", "add-controller", "2", "--address", "127.0.0.1:1", "--timeout", "3s", at: 1)
+            "cluster", "add-controller", "2", "--address", "127.0.0.1:1", "--timeout", "8s", at: 1)
         #expect(
             misled.status == 1 && misled.errors.contains("does not answer at 127.0.0.1:1"), "\(misled.errors)"
         )

@@ -25,7 +25,7 @@ struct KafkaFileTests {
     @Test("starts a broker that serves")
     func starts() throws {
         let directory = TemporaryDirectory()
-        let (broker, controller) = (try ClusterProcesses.freePort(), try ClusterProcesses.freePort())
+        let (broker, controller) = (try Ports.reserve(), try Ports.reserve())
         let text = Self.settings.joined(separator: "\n")
             .replacingOccurrences(of: "BROKER", with: "\(broker)")
             .replacingOccurrences(of: "localhost:CONTROLLER", with: "localhost:\(controller)")
@@ -44,7 +44,8 @@ struct KafkaFileTests {
             server.waitUntilExit()
         }
         var found: Finished?
-        for _ in 0..<100 where found?.status != 0 {
+        for _ in Attempts() {
+            if found?.status == 0 { break }
             found = try Programs.run(
                 Programs.built("dmq"),
                 ["produce", "greetings", "-b", "localhost:\(broker)", "--timeout", "2s"],

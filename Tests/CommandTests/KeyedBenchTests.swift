@@ -16,11 +16,11 @@ private func parse(_ arguments: String...) throws -> BrokerOptions {
 }
 
 /// The figures of each result of a smoke run, by name.
-private func smoke(_ arguments: String...) throws -> [[String: NSDictionary]] {
+private func smoke(_ arguments: String..., duration: String = "1s") throws -> [[String: NSDictionary]] {
     let directory = TemporaryDirectory()
     let run = try Programs.run(
         Programs.built("dmq-bench"),
-        ["broker"] + arguments + ["--smoke", "--json", "--duration", "300ms", "--directory", directory.path])
+        ["broker"] + arguments + ["--smoke", "--json", "--duration", duration, "--directory", directory.path])
     #expect(run.status == 0, "\(run.errors)")
     #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path).isEmpty)
     return try run.objects().map { result in
@@ -45,7 +45,12 @@ private final class SetClock: TimeSource {
 struct KeyedBenchTests {
     @Test("a keyed run at a rate includes rolls and deletions, and stands beside three C programs")
     func atRate() throws {
-        let figures = try #require(smoke("keyed", "--nodes", "1", "--pace", "rate").first)
+        var figures: [String: NSDictionary] = [:]
+        // A deletion follows several syncs, so a busy disk needs a longer run.
+        for duration in ["1s", "10s"] {
+            figures = try #require(smoke("keyed", "--nodes", "1", "--pace", "rate", duration: duration).first)
+            if try medians("segment deletions", figures).reduce(0, +) > 0 { break }
+        }
         for name in ["acknowledged p50", "acknowledged p99, worst second", "CPU per batch"] {
             #expect(try medians(name, figures).allSatisfy { $0 > 0 }, "\(name)")
             let references = try #require(figures[name]?["references"] as? [String: Double])

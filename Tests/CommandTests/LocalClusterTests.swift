@@ -10,8 +10,7 @@ struct LocalClusterTests {
         private let process: Process
 
         init() throws {
-            // Three in a row: the next two are free, as a rule.
-            port = try ClusterProcesses.freePort()
+            port = try Ports.reserve()
             process = Programs.process(
                 Programs.built("dmq"),
                 ["up", "3", "--dir", directory.path, "--port", "\(port)", "--restart", "100ms"])
@@ -87,8 +86,7 @@ struct LocalClusterTests {
     }
 
     private func wait<Value>(_ what: String, for value: () throws -> Value?) throws -> Value {
-        // Each attempt is a program's run.
-        for _ in 0..<300 {
+        for _ in Attempts() {
             if let found = try value() { return found }
         }
         Issue.record("no \(what)")
@@ -98,7 +96,9 @@ struct LocalClusterTests {
     @Test("three nodes serve, and go on when one is killed, stands still or is cut off")
     func chaos() throws {
         let cluster = try Cluster()
-        _ = try wait("controller") { try cluster.controller() }
+        _ = try wait("healthy cluster") {
+            try cluster.dmq("cluster", "health").lines.first { $0.contains("all is well: 3 brokers") }
+        }
         #expect(try cluster.dmq("topic", "create", "events", "--partitions", "3").status == 0)
         var expected: Set<String> = []
         func write(_ text: String) throws {
@@ -149,7 +149,7 @@ struct LocalClusterTests {
     @Test("a cluster that cannot start says why and ends with status 1")
     func failure() throws {
         let directory = TemporaryDirectory()
-        let port = try ClusterProcesses.freePort()
+        let port = try Ports.reserve()
         func up(_ arguments: String...) throws -> Finished {
             try Programs.run(
                 Programs.built("dmq"), ["up", "1", "--dir", directory / "c", "--port", "\(port)"] + arguments)

@@ -62,15 +62,14 @@ struct PartialFailureTests {
 
     @Test("a wrong address is reported at once, and again when the time is over")
     func noBroker() throws {
-        try ClusterProcesses.withReservedPort { port in
-            let address = "127.0.0.1:\(port)"
-            let found = try Programs.run(
-                Programs.built("dmq"), ["topic", "list", "--timeout", "300ms", "-b", address])
-            let lines = found.errors.split(separator: "\n")
-            #expect(found.status == 1 && lines.count == 2, "\(found.errors)")
-            #expect(lines.first?.hasPrefix("dmq: no broker can be reached: \(address): ") == true)
-            #expect(lines.first?.hasSuffix("trying again for 300ms") == true)
-        }
+        let port = try Ports.reserve()
+        let address = "127.0.0.1:\(port)"
+        let found = try Programs.run(
+            Programs.built("dmq"), ["topic", "list", "--timeout", "300ms", "-b", address])
+        let lines = found.errors.split(separator: "\n")
+        #expect(found.status == 1 && lines.count == 2, "\(found.errors)")
+        #expect(lines.first?.hasPrefix("dmq: no broker can be reached: \(address): ") == true)
+        #expect(lines.first?.hasSuffix("trying again for 300ms") == true)
     }
 
     @Test("cluster health is asked of a node that is connected to the others")

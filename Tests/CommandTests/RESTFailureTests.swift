@@ -28,7 +28,7 @@ struct RESTFailureTests {
     private func place(_ topic: String, on replicas: [Int], _ cluster: ClusterProcesses) throws {
         let partition = #""topic":"\#(topic)","partition":0"#
         try ask(cluster, 1, "metadata/reassignments", #"{\#(partition),"replicas":\#(replicas)}"#)
-        for _ in 0..<1000 {
+        for _ in Attempts() {
             try ask(cluster, 1, "metadata/elections", #"{\#(partition),"type":"PREFERRED"}"#)
             let found = (try ask(cluster, 1, "metadata/topics/\(topic)")["partitions"] as? [NSDictionary])?
                 .first

@@ -12,7 +12,7 @@ struct SecureClusterTests {
 
         init(_ ids: [Int]) throws {
             var ports: [Int: (nodes: Int, clients: Int)] = [:]
-            for id in ids { ports[id] = (try ClusterProcesses.freePort(), try ClusterProcesses.freePort()) }
+            for id in ids { ports[id] = (try Ports.reserve(), try Ports.reserve()) }
             self.ports = ports
         }
 
@@ -91,7 +91,8 @@ struct SecureClusterTests {
         // The first broker answers before the others have registered.
         let create = ["topic", "create", "events", "--replicas", "3", "--timeout", "60s"]
         var made = try nodes.dmq(create)
-        for _ in 0..<300 where made.errors.contains("needs 3 brokers") || made.errors.contains("are fenced") {
+        for _ in Attempts() {
+            guard made.errors.contains("needs 3 brokers") || made.errors.contains("are fenced") else { break }
             made = try nodes.dmq(create)
         }
         #expect(made.status == 0, "\(made.errors)\n\(nodes.log(1))")

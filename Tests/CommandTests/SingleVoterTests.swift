@@ -20,7 +20,7 @@ struct SingleVoterTests {
         "a topology with one metadata service and two storage services is a cluster, whichever starts first")
     func topology() throws {
         let directory = TemporaryDirectory()
-        let ports = try (0..<3).map { _ in try ClusterProcesses.freePort() }
+        let ports = try (0..<3).map { _ in try Ports.reserve() }
         func service(_ id: Int, _ port: Int) -> String {
             #"{"id": \#(id), "host": "127.0.0.1", "port": \#(port)}"#
         }
@@ -50,7 +50,8 @@ struct SingleVoterTests {
             nodes.append(node)
         }
         var found: Finished?
-        for _ in 0..<100 where found.map(Self.areBothOnline) != true {
+        for _ in Attempts() {
+            if found.map(Self.areBothOnline) == true { break }
             found = try Programs.run(
                 Programs.built("dmq"), ["broker", "list", "-b", "127.0.0.1:\(ports[1])", "--timeout", "5s"])
         }

@@ -77,13 +77,15 @@ struct ShareConsumerTests {
 
     @Test(arguments: [true, false])
     func `a record outlasts its lock only with renewal`(renews: Bool) async throws {
-        try await withQueue(count: 1, settings: [("share.record.lock.duration.ms", .set("4000"))]) {
+        // A renewal waits for the disk, which other tests keep busy.
+        let duration = renews ? "10000" : "4000"
+        try await withQueue(count: 1, settings: [("share.record.lock.duration.ms", .set(duration))]) {
             client, _ in
             var configuration = workers
             if !renews { configuration.renewalMilliseconds = 0 }
             let (slow, other) = (try ShareConsumer(client, configuration), try ShareConsumer(client, workers))
             let job = try await next(slow)
-            let taken = try await other.poll(milliseconds: renews ? 5000 : 60_000)
+            let taken = try await other.poll(milliseconds: renews ? 11_000 : 60_000)
             #expect(taken.count == (renews ? 0 : 1))
             slow.accept(job)
             var code: ErrorCode?
