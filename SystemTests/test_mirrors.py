@@ -16,6 +16,7 @@ from confluent_kafka.admin import NewPartitions
 from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
 from mirror_sites import QUICK, Site
 from rest_client import eventually
+from scripts.busy_machine import STEADY_LEADERS, assignments
 from scripts.frames import request
 from scripts.group_offsets import commit_offsets
 from scripts.ports import free_port
@@ -243,6 +244,18 @@ def test_a_reversal_restores_deleted_records_sets_queues_back_and_aborts_transac
     assert east.dmq("consume t --share q --exit").split() == ["c", "d"]
 
 
+@pytest.mark.parametrize(("limit", "kept"), [(1 << 30, "ab"), (1, "b")])
+def test_a_reversal_restores_what_retention_by_size_cannot_have_deleted(system, limit, kept):
+    east, west = mirrored(system)
+    east.write("ab")
+    west.dmq("mirror promote m")
+    east.dmq(f"config set --topic t retention.bytes={limit}")
+    east.dmq("topic trim t --before-offset 1")
+    west.dmq("mirror reverse m")
+    east.dmq("mirror promote m")
+    assert east.text() == kept
+
+
 def test_a_reversal_continues_after_its_command_and_the_broker_have_failed(system):
     east, west = mirrored(system)
     east.write("a")
@@ -295,7 +308,8 @@ def test_the_batches_of_kafka_stay_the_same_and_a_retry_after_the_cut_over_is_re
 
 def test_the_benchmark_runs(system):
     program = system.dmq.with_name("dmq-bench")
-    finished = system.run(program, "broker", "mirror", "--smoke", "--directory", system.folder)
+    settings = [f"--set={one}" for one in assignments(STEADY_LEADERS)]
+    finished = system.run(program, "broker", "mirror", "--smoke", "--directory", system.folder, *settings)
     assert finished.status == 0
     assert "mirror/follower" in finished.output
 

@@ -4,7 +4,6 @@ import DMQClient
 public import KafkaProtocol
 internal import Mirror
 public import RecordFormat
-import SystemIO
 
 /// Makes the former source of a promoted mirror follow: makes its topics read-only, saves the records that
 /// only it has, and cuts them off. The stages of its topics tell a second run where to go on.
@@ -35,45 +34,76 @@ public struct MirrorReversal {
         self.limit = limit
     }
 
+    /// Reports what `run` would cut, and changes nothing.
+    public func preview(access: [ManageMirrorRequest.Option], report: (Cut) throws -> Void) async throws {
+        let topics = try await sharedTopics()
+        let known = try await adopt(topics, access, isDryRun: true)
+        _ = try await planCuts(topics, known) { log, offsets in
+            let lost = offsets.clamped(to: log.offsets)
+            if !lost.isEmpty { try report(Cut(partition: log.partition, offsets: lost, path: nil)) }
+        }
+    }
+
     /// - Parameters:
     ///   - access: the options by which the former source reaches the promoted cluster.
-    ///   - folder: for the records that are cut; nil for a dry run.
+    ///   - folder: for the records that are cut.
     /// - Returns: the problems of the new mirror.
-    public func run(access: [ManageMirrorRequest.Option], folder: String?, report: (Cut) throws -> Void)
+    public func run(access: [ManageMirrorRequest.Option], folder: String, report: (Cut) throws -> Void)
         async throws -> [String]
     {
         let topics = try await sharedTopics()
+        let subfolder = "\(folder)/\(status.name)-\(generation)"
         // A folder that cannot be made must not leave the topics read-only.
-        if let folder { try StoredBatches.makeFolder(folder) }
-        let folder = folder.map { "\($0)/\(status.name)-\(generation)" }
-        if let folder { try StoredBatches.makeFolder(folder) }
-        var known = try await former.perform(
-            .adopt, options: try await reversedOptions() + access,
-            topics: topics.map { .init(name: $0.name) }, isDryRun: folder == nil)
-        if folder != nil {
-            known = try await former.wait(atMost: limit, advice: Self.advice) { status in
-                let fenced = status.topics.filter { $0.stage == MirrorStage.fenced.rawValue }
-                return status.state != MirrorState.promoted.rawValue
-                    && fenced.flatMap(\.partitions).allSatisfy { $0.endOffset >= .zero }
-            }
+        for path in [folder, subfolder] { try StoredBatches.makeFolder(path) }
+        _ = try await adopt(topics, access, isDryRun: false)
+        let known = try await former.wait(atMost: limit, advice: Self.advice) { status in
+            let fenced = status.topics.filter { $0.stage == MirrorStage.fenced.rawValue }
+            return status.state != MirrorState.promoted.rawValue
+                && fenced.flatMap(\.partitions).allSatisfy { $0.endOffset >= .zero }
         }
-        if folder != nil { try await abortTransactions(in: NameSet(topics.map(\.name))) }
-        let groups = folder == nil ? nil : try await CommittedOffsets(former.client)
+        try await abortTransactions(in: NameSet(topics.map(\.name)))
+        let groups = try await CommittedOffsets(former.client)
+        let orders = try await planCuts(topics, known) { log, offsets in
+            try await groups.forget(offsets, of: log.partition)
+            let lost = offsets.clamped(to: log.offsets)
+            if lost.isEmpty { return }
+            let path = try await log.save(lost, in: subfolder)
+            try report(Cut(partition: log.partition, offsets: lost, path: path))
+        }
+        try await cut(orders)
+        return try await former.wait(atMost: limit, advice: Self.advice) {
+            $0.state != MirrorState.reversing.rawValue && $0.blockers.isEmpty
+        }.problems
+    }
+
+    private func adopt(_ topics: [TopicDescription], _ access: [ManageMirrorRequest.Option], isDryRun: Bool)
+        async throws -> MirrorStatus?
+    {
+        try await former.perform(
+            .adopt, options: try await reversedOptions() + access,
+            topics: topics.map { .init(name: $0.name) }, isDryRun: isDryRun)
+    }
+
+    /// Plans for the topics that an earlier run has not cut.
+    /// - Parameter giveUp: called for each partition with the offsets that only the former source has.
+    private func planCuts(
+        _ topics: [TopicDescription], _ known: MirrorStatus?,
+        giveUp: (StoredBatches, Range<Offset>) async throws -> Void
+    ) async throws -> [ManageMirrorRequest.Topic] {
         let stages = NameDictionary((known?.topics ?? []).map { ($0.name, $0.stage) }) { first, _ in first }
         let open = topics.filter { topic in
             let stage = stages[topic.name].flatMap { MirrorStage(rawValue: $0) }
             return stage != .cutting && stage?.follows != true
         }
         let (own, other) = (try await logs(open, former.client), try await logs(open, promoted.client))
+        // Without the size of a log, no deletion counts as retention by size.
+        let replicas = try await Admin(former.client).describeLogDirectories().found.flatMap(\.replicas)
+        let sizes = Dictionary(replicas.map { ($0.partition, $0.byteCount) }, uniquingKeysWith: max)
         var orders: [ManageMirrorRequest.Topic] = []
         for (index, topic) in open.enumerated() {
-            orders.append(try await prepareCut(topic, (own[index], other[index]), folder, groups, report))
+            orders.append(try await planCut(topic, (own[index], other[index]), sizes, giveUp))
         }
-        if folder == nil { return [] }
-        try await cut(orders)
-        return try await former.wait(atMost: limit, advice: Self.advice) {
-            $0.state != MirrorState.reversing.rawValue && $0.blockers.isEmpty
-        }.problems
+        return orders
     }
 
     /// In parts that the controller accepts at once.
@@ -132,13 +162,10 @@ public struct MirrorReversal {
         return values.map { .init(name: $0.key, value: $0.value) }
     }
 
-    private func prepareCut(
-        _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]), _ folder: String?,
-        _ groups: CommittedOffsets?,
-        _ report: (Cut) throws -> Void
-    )
-        async throws -> ManageMirrorRequest.Topic
-    {
+    private func planCut(
+        _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]),
+        _ sizes: [TopicPartition: Int64], _ giveUp: (StoredBatches, Range<Offset>) async throws -> Void
+    ) async throws -> ManageMirrorRequest.Topic {
         let (own, other) = logs
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
         let retention = try await TopicRetention(of: topic.name, former.client)
@@ -147,19 +174,14 @@ public struct MirrorReversal {
             let end = log.offsets.upperBound
             var cut = try await log.commonEnd(
                 with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
-            try await groups?.forget(cut..<end, of: log.partition)
-            let lost = max(cut, log.offsets.lowerBound)..<end
-            if !lost.isEmpty {
-                var path: String?
-                if let folder { path = try await log.save(lost, in: folder) }
-                try report(Cut(partition: log.partition, offsets: lost, path: path))
-                // Compaction may have removed earlier values in favour of those that are cut.
-                if retention.compacts { cut = .zero }
-            }
+            try await giveUp(log, cut..<end)
+            // Compaction may have removed earlier values in favour of those that are cut.
+            if retention.compacts, log.offsets.overlaps(cut..<end) { cut = .zero }
             // Records that only the former source has deleted would be missing after the next promotion.
             let start = min(log.offsets.lowerBound, cut)
             if start > other[index].offsets.lowerBound,
-                !retention.mayHaveDeleted(try await other[index].batch(at: start - 1))
+                !retention.mayHaveDeleted(
+                    try await other[index].batch(at: start - 1), logByteCount: sizes[log.partition] ?? 0)
             {
                 cut = .zero
             }
@@ -186,26 +208,5 @@ public struct MirrorReversal {
             return StoredBatches(client: client, partition: partition, offsets: start..<end, limit: limit)
         }
         return try byTopic.map { try $0.map(log) }
-    }
-}
-
-/// The settings by which a topic loses records without an operator.
-private struct TopicRetention {
-    private let values: [String: String]
-
-    init(of topic: String, _ client: Client) async throws {
-        let settings = try await Admin(client).describeSettings(
-            of: .topic(topic), names: ["cleanup.policy", "retention.ms", "retention.bytes"])
-        values = Dictionary(settings.map { ($0.name, $0.value ?? "") }) { first, _ in first }
-    }
-
-    var compacts: Bool { values["cleanup.policy"]?.contains("compact") == true }
-
-    private func limit(_ name: String) -> Int64 { values[name].flatMap { Int64($0) } ?? -1 }
-
-    func mayHaveDeleted(_ batch: RecordBatchHeader?) -> Bool {
-        guard let batch, values["cleanup.policy"]?.contains("delete") == true else { return false }
-        let age = SystemClock().wallClockMilliseconds().subtractingSaturated(batch.maxTimestamp.rawValue)
-        return limit("retention.bytes") >= 0 || (limit("retention.ms") >= 0 && age > limit("retention.ms"))
     }
 }

@@ -101,9 +101,13 @@ struct MirrorRun {
         let reversal = MirrorReversal(
             mirror, status, former: MirrorControl(mirror.name, former), limit: command.duration("wait"))
         do {
-            let problems = try await reversal.run(
-                access: access, folder: command.isDryRun ? nil : command.text("save"), report: report.cut)
-            for problem in problems { Program.complain("problem: \(problem)") }
+            if command.isDryRun {
+                try await reversal.preview(access: access, report: report.cut)
+            } else {
+                let problems = try await reversal.run(
+                    access: access, folder: command.text("save"), report: report.cut)
+                for problem in problems { Program.complain("problem: \(problem)") }
+            }
             await former.close()
         } catch {
             await former.close()
