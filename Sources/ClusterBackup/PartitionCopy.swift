@@ -125,16 +125,11 @@ final class PartitionCopy {
         while let found = batches.first?.header, found.baseOffset < newStart {
             guard let known = expected.take(), found.lastOffset == known.lastOffset,
                 found.partitionLeaderEpoch == known.partitionLeaderEpoch,
-                found.crc == known.crc || Self.isRewritten(found) || Self.isRewritten(known)
+                found.crc == known.crc || found.isRewritten || known.isRewritten
             else { return false }
             batches.removeFirst()
         }
         return true
-    }
-
-    /// Whether compaction, or a log start offset within the batch, has changed its checksum.
-    private static func isRewritten(_ header: RecordBatchHeader) -> Bool {
-        header.recordCount <= header.lastOffsetDelta || header.attributes.hasDeleteHorizon
     }
 
     private func write(_ batches: ArraySlice<FetchedBatch>) throws -> Int {

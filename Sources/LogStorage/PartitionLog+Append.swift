@@ -257,8 +257,7 @@ extension PartitionLog {
             if let leaderEpoch, header.partitionLeaderEpoch > leaderEpoch {
                 throw .unexpectedLeaderEpoch(found: header.partitionLeaderEpoch, current: leaderEpoch)
             }
-            if header.baseOffset > expected { summary.gapEnd = header.baseOffset }
-            if header.recordCount <= header.lastOffsetDelta { summary.gapEnd = header.nextOffset }
+            if let end = header.gapEnd(after: expected) { summary.gapEnd = end }
             expected = header.nextOffset
             summary.note(header)
             start += header.byteCount

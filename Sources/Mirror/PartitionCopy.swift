@@ -175,12 +175,4 @@ extension RecordBatchHeader {
         return (isRewritten || other.isRewritten) && producerID == other.producerID
             && producerEpoch == other.producerEpoch && baseSequence == other.baseSequence
     }
-
-    /// The end of the offsets without records before or in this batch; nil if there are none.
-    fileprivate func gapEnd(after previousEnd: Offset) -> Offset? {
-        if recordCount <= lastOffsetDelta { return nextOffset }
-        return baseOffset > previousEnd ? baseOffset : nil
-    }
-
-    private var isRewritten: Bool { recordCount <= lastOffsetDelta || attributes.hasDeleteHorizon }
 }

@@ -128,4 +128,15 @@ public struct RecordBatchHeader: Sendable, Equatable {
     public var lastSequence: SequenceNumber {
         baseSequence == .none ? .none : baseSequence.advanced(by: lastOffsetDelta)
     }
+
+    private var lacksRecords: Bool { recordCount <= lastOffsetDelta }
+
+    /// Whether compaction, or a log start offset within the batch, has changed its checksum.
+    public var isRewritten: Bool { lacksRecords || attributes.hasDeleteHorizon }
+
+    /// The end of the offsets without records before or in this batch; nil if there are none.
+    public func gapEnd(after previousEnd: Offset) -> Offset? {
+        if lacksRecords { return nextOffset }
+        return baseOffset > previousEnd ? baseOffset : nil
+    }
 }
