@@ -331,7 +331,10 @@ let package = Package(
         tests("BalancingTests", ["Base", "RecordFormat", "Balancing", "SimulationSeeds"]),
         tests(
             "ClusterToolsTests",
-            ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"]),
+            [
+                "DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport",
+                "ObjectStore", "SimulationKit",
+            ]),
         tests(
             "CoordinatorsTests",
             [

@@ -206,7 +206,10 @@ let moduleRules: [ModuleRule] = [
         system: testing),
     ModuleRule(
         "ClusterToolsTests", level: testLevel,
-        ["DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport"],
+        [
+            "DMQClient", "EmbeddedBroker", "ClusterTools", "ClusterBackup", "ClusterExport", "ObjectStore",
+            "SimulationKit",
+        ],
         system: testing),
     ModuleRule(
         "LogStorageTests", level: testLevel,
