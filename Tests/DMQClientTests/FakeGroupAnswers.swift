@@ -50,7 +50,8 @@ struct FakeGroupAnswers {
                         .init(groupID: $0, groupState: "Empty", protocolType: "consumer")
                     }))
         case .deleteGroups:
-            return try base.encoded(DeleteGroupsResponse(results: [.init(groupID: "g")]))
+            return try base.encoded(
+                DeleteGroupsResponse(results: [.init(groupID: "g", errorCode: base.refusal ?? .none)]))
         default: return try transactionAnswer(api)
         }
     }

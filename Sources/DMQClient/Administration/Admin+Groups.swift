@@ -70,18 +70,13 @@ public struct GroupOffset: Hashable, Sendable {
 extension Admin {
     // MARK: Coordinators
 
-    /// The coordinator of a group.
-    func coordinator(of group: String) async throws(ClientError) -> Int32 {
-        // Version 4 and later can look up several keys, which is not needed.
-        try await ask(
-            FindCoordinatorRequest(key: group), to: .any, versions: 1...3,
-            refusal: { response, broker in
-                response.errorCode == .none
-                    ? nil
-                    : .refused(
-                        broker: broker, api: .findCoordinator, subject: "group \(group)",
-                        code: response.errorCode, message: response.errorMessage)
-            }, { response, _ in response.nodeID })
+    func coordinator(of key: CoordinatorKey) async throws(ClientError) -> Int32 {
+        let (limits, preferred) = (limits, preferredBroker)
+        return try await client.perform { core, completion in
+            core.findCoordinator(of: key, asking: preferred, limits: limits) { result in
+                completion(result.map { $0.body.nodeID })
+            }
+        }
     }
 
     /// Sends a request to the coordinator of a group, and to the new one if the coordinator has changed.
@@ -94,36 +89,12 @@ extension Admin {
         code: @escaping @Sendable (Request.Response) -> ErrorCode,
         _ read: @escaping @Sendable (Request.Response, String) -> Value
     ) async throws(ClientError) -> Value {
-        var attempt = 0
-        while true {
-            let node = try await coordinator(of: group)
-            attempt += 1
-            let moved: Result<Value, ClientError> = try await ask(
-                request, to: .node(node), versions: versions, adapt: adapt,
-                refusal: { response, broker in
-                    let code = code(response)
-                    // Repeating the request at this broker would not find the new coordinator.
-                    if code == .none || code == .notCoordinator { return nil }
-                    return Self.refusal(Request.apiKey, broker, group, code)
-                },
-                { response, broker in
-                    let code = code(response)
-                    return code == .notCoordinator
-                        ? .failure(Self.refusal(Request.apiKey, broker, group, code))
-                        : .success(read(response, broker))
-                })
-            if case .failure = moved, attempt < Self.coordinatorAttempts { continue }
-            return try moved.get()
-        }
-    }
-
-    /// Coordinators only change when brokers start and stop.
-    private static let coordinatorAttempts = 5
-
-    private static func refusal(
-        _ api: APIKey, _ broker: String, _ group: String, _ code: ErrorCode
-    ) -> ClientError {
-        .refused(broker: broker, api: api, subject: "group \(group)", code: code, message: nil)
+        try await ask(
+            request, to: .coordinator(of: .group(group), asking: preferredBroker), versions: versions,
+            adapt: adapt,
+            refusal: { response, broker in
+                Self.failure(Request.apiKey, broker, "group \(group)", code(response), nil)
+            }, read)
     }
 
     // MARK: Groups
@@ -183,7 +154,7 @@ extension Admin {
 
     /// A group and its members, of any type.
     public func describeGroup(_ id: String) async throws(ClientError) -> GroupDescription {
-        let node = try await coordinator(of: id)
+        let node = try await coordinator(of: .group(id))
         let classic = try await describeClassicGroup(id, node)
         guard classic.state == Self.deadState else { return classic }
         do {
@@ -304,7 +275,10 @@ extension Admin {
             of: group, request, versions: 2...9,
             code: { response in
                 let code = response.topics.first?.partitions.first?.errorCode ?? .none
-                return code == .notCoordinator || code == .coordinatorLoadInProgress ? code : .none
+                let passing: [ErrorCode] = [
+                    .notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable,
+                ]
+                return passing.contains(code) ? code : .none
             },
             { response, broker in
                 Self.results(

@@ -74,15 +74,10 @@ extension Admin {
 
     /// Describes a transactional ID and its transaction.
     public func describeTransaction(_ id: String) async throws(ClientError) -> TransactionDescription {
-        let node: Int32 = try await ask(
-            FindCoordinatorRequest(key: id, keyType: 1), to: .any, versions: 1...3,
-            refusal: { response, broker in
-                Self.failure(
-                    .findCoordinator, broker, "transactional ID \(id)", response.errorCode,
-                    response.errorMessage)
-            }, { response, _ in response.nodeID })
+        let node = try await coordinator(of: .transaction(id))
         return try await ask(
-            DescribeTransactionsRequest(transactionalIDs: [id]), to: .node(node),
+            DescribeTransactionsRequest(transactionalIDs: [id]),
+            to: .coordinator(of: .transaction(id), asking: preferredBroker),
             refusal: { response, broker in
                 Self.failure(
                     .describeTransactions, broker, "transactional ID \(id)",
@@ -109,7 +104,7 @@ extension Admin {
         request.transactionalID = transaction.id
         request.transactionTimeoutMilliseconds = transaction.timeoutMilliseconds
         let _: Bool = try await ask(
-            request, to: .node(transaction.coordinator),
+            request, to: .coordinator(of: .transaction(transaction.id), asking: preferredBroker),
             refusal: { response, broker in
                 if response.errorCode == .concurrentTransactions { return nil }
                 return Self.failure(

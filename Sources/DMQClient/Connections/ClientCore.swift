@@ -12,12 +12,15 @@ enum BrokerChoice: Sendable, Equatable, CustomStringConvertible {
     /// The controller; any broker as long as the controller is unknown.
     case controller
     case node(Int32)
+    /// Looked up for each attempt, at the given broker or at any.
+    case coordinator(of: CoordinatorKey, asking: Int32?)
 
     var description: String {
         switch self {
         case .any: "any broker"
         case .controller: "the controller"
         case .node(let id): "broker \(id)"
+        case .coordinator(let key, _): "the coordinator of \(key)"
         }
     }
 }
@@ -135,6 +138,8 @@ final class ClientCore: @unchecked Sendable {
         switch choice {
         case .any: return anyConnection(avoiding: refused)
         case .node(let nodeID): return connection(nodeID)
+        // Only `RepeatedCall` can wait for the look-up.
+        case .coordinator: return nil
         case .controller:
             if let controller = metadata.controllerID, let known = connection(controller),
                 !refused.contains(known.address)

@@ -2,27 +2,6 @@ internal import KafkaProtocol
 internal import NodeLinks
 internal import Transport
 
-/// What a coordinator manages.
-enum CoordinatorKey: Hashable, Sendable, CustomStringConvertible {
-    case group(String)
-    /// A transactional ID.
-    case transaction(String)
-
-    var request: FindCoordinatorRequest {
-        switch self {
-        case .group(let id): FindCoordinatorRequest(key: id, keyType: 0)
-        case .transaction(let id): FindCoordinatorRequest(key: id, keyType: 1)
-        }
-    }
-
-    var description: String {
-        switch self {
-        case .group(let id): "group \(id)"
-        case .transaction(let id): "transactional ID \(id)"
-        }
-    }
-}
-
 /// A connection to the coordinator of one group member or transactional producer. Others cannot use it: a
 /// broker processes the requests of a connection one after the other, and JoinGroup waits for all members. On
 /// the client's lane.
@@ -74,16 +53,7 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         let left = Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
         // Requests may wait for other members for minutes, but not for a coordinator.
         let limits = CallLimits(milliseconds: min(left, core.configuration.apiMilliseconds))
-        core.call(
-            key.request, to: .any, versions: 1...3, limits: limits,
-            refusal: { [key] response, broker in
-                response.errorCode == .none
-                    ? nil
-                    : .refused(
-                        broker: broker, api: .findCoordinator, subject: "\(key)", code: response.errorCode,
-                        message: response.errorMessage)
-            }
-        ) { [self] result in learn(result) }
+        core.findCoordinator(of: key, limits: limits) { [self] result in learn(result) }
     }
 
     private func learn(_ result: Result<Answer<FindCoordinatorResponse>, ClientError>) {
@@ -92,12 +62,7 @@ final class CoordinatorLink: ClientMember, @unchecked Sendable {
         case .failure(let error): found = .failure(error)
         case .success(let answer):
             let body = answer.body
-            if body.errorCode != .none {
-                found = .failure(
-                    .refused(
-                        broker: answer.node, api: .findCoordinator, subject: "\(key)", code: body.errorCode,
-                        message: body.errorMessage))
-            } else if let port = UInt16(exactly: body.port), port > 0, !body.host.isEmpty {
+            if let port = UInt16(exactly: body.port), port > 0, !body.host.isEmpty {
                 found = .success(connection(to: NodeAddress(host: body.host, port: port)))
             } else {
                 found = .failure(

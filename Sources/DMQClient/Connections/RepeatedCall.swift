@@ -65,12 +65,27 @@ final class RepeatedCall<Request: RequestMessage> {
         send()
     }
 
+    private var millisecondsLeft: Int64 {
+        Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
+    }
+
     private func send() {
+        guard case .coordinator(let key, let broker) = choice else { return send(to: choice) }
+        var lookUp = limits
+        lookUp.milliseconds = millisecondsLeft
+        core.findCoordinator(of: key, asking: broker, limits: lookUp) { [self] result in
+            switch result {
+            case .success(let answer): send(to: .node(answer.body.nodeID))
+            case .failure(let error): completion(.failure(error))
+            }
+        }
+    }
+
+    private func send(to choice: BrokerChoice) {
         guard let connection = core.connection(choice, avoiding: refused) else {
             if core.isClosed { return completion(.failure(.closed)) }
             return again(after: .unreachable(attempts: ["\(choice) is not part of the cluster"]))
         }
-        let left = Int64(clamping: (deadline - min(core.lane.now, deadline)) / 1_000_000)
         var wanted = limits.requestMilliseconds ?? core.configuration.requestMilliseconds
         var connecting = limits.connectMilliseconds
         if choice == .any, let attempt = core.attemptLimits(attemptCount) {
@@ -80,7 +95,7 @@ final class RepeatedCall<Request: RequestMessage> {
         attemptCount += 1
         core.send(
             request, to: connection, versions: versions, adapt: adapt,
-            milliseconds: max(1, min(left, wanted)),
+            milliseconds: max(1, min(millisecondsLeft, wanted)),
             connectMilliseconds: connecting
         ) { [self] result in
             switch result {
@@ -120,10 +135,7 @@ final class RepeatedCall<Request: RequestMessage> {
     }
 
     /// Whether the request goes to one broker whose address is known. Failures of others say nothing then.
-    private var isKnownNode: Bool {
-        if case .node = choice { return core.metadata.isKnown }
-        return false
-    }
+    private var isKnownNode: Bool { choice != .any && choice != .controller && core.metadata.isKnown }
 
     /// How long a broker may not know a topic that was created at another one.
     private static var newTopicNanoseconds: UInt64 { 1_000_000_000 }
