@@ -1,10 +1,11 @@
-"""A broker that learns of a new topic later than the one that has created it."""
+"""A broker that learns of a change later than the others."""
 
 import contextlib
 
 from kafka_listener import KafkaListener
 from rest_client import Rest, eventually
 from scripts.ports import free_port
+from test_operation import Cluster
 
 
 def test_a_new_topic_can_be_used_at_once(system):
@@ -30,3 +31,9 @@ def test_a_new_topic_can_be_used_at_once(system):
             assert first.send("POST", f"storage/topics/t/partitions/{partition}", {"value": "x"}).status < 300
         assert dmq("topic create u").status == 0
         assert dmq("topic describe u").status == 0
+
+
+def test_an_internal_topic_grows_at_once_if_its_creator_knew_too_few_brokers(system):
+    cluster = Cluster(system)
+    cluster.dmq("topic", "create", "__consumer_offsets", "--partitions", 1, "--replicas", 1)
+    eventually(lambda: [len(one["isr"]) for one in cluster.partitions("__consumer_offsets")] == [3])

@@ -312,6 +312,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
         feed.publish(update)
         // A broker that has yet to start was registered on its behalf.
         if quorumMember.isAlone, controller.image.brokers.count > 1 { meetOthers() }
+        upkeep.metadataChanged(update.delta)
         balancer?.metadataChanged(update.delta)
         metadataMoved()
     }

@@ -1,4 +1,5 @@
 internal import Base
+internal import ClusterMetadata
 internal import RaftController
 internal import Settings
 internal import Transport
@@ -8,7 +9,7 @@ internal import Transport
 /// | when | what |
 /// | --- | --- |
 /// | every `leader.imbalance.check.interval.seconds` | preferred replicas lead again (`BalanceLeaders`) |
-/// | the same, and when a broker has joined | topics get the replicas that they lack (`GrowReplicas`) |
+/// | the same, and for a new broker or internal topic | topics get missing replicas (`GrowReplicas`) |
 final class PartitionUpkeep {
     private let core: LaneCore
     private unowned let quorumMember: LocalQuorumMember
@@ -52,6 +53,18 @@ final class PartitionUpkeep {
             core.logger.log(.info, "leaders moved", [LogField("partitions", outcome.count)])
             // Each command changes at least one partition, so this ends.
             if outcome.hasMore { balanceLeaders() }
+        }
+    }
+
+    /// The broker that creates an internal topic chooses its factor, and may not know the newest brokers.
+    func metadataChanged(_ delta: MetadataDelta) {
+        guard quorumMember.controller.isActive, !quorumMember.isAlone else { return }
+        for (id, change) in delta.topics where change.isNew {
+            guard let topic = quorumMember.controller.image.topics[id], InternalTopics.contains(topic.name),
+                topic.partitions.contains(where: { $0.replicas.count < GrowReplicas.usualFactor })
+            else { continue }
+            // Not while the controller applies records.
+            core.lane.schedule(afterMilliseconds: 0) { [weak self] in self?.growReplicas() }
         }
     }
 
