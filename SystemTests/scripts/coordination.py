@@ -24,6 +24,8 @@ PATIENCE_SECONDS = 60
 PATH = "/api/v1/coordination"
 TOPICS = "/api/v1/metadata/topics"
 HISTORY_COUNT = 60
+# Each operation without an answer may double the search for an explanation.
+UNANSWERED_COUNT = 4
 SESSION_SECONDS = 3
 
 
@@ -69,7 +71,8 @@ class Histories:
     def name(self, kind, number):
         with self.lock:
             place = f"{kind}{number}"
-            if len(self.operations[f"{place}.{self.generations[place]}"]) >= HISTORY_COUNT:
+            history = self.operations[f"{place}.{self.generations[place]}"]
+            if len(history) >= HISTORY_COUNT or sum(end is None for _, end, _ in history) >= UNANSWERED_COUNT:
                 self.generations[place] += 1
             return f"{place}.{self.generations[place]}"
 

@@ -51,7 +51,9 @@ struct AgreementTests {
         #expect(try ask(cluster.address(1), "metadata/brokers/2/settings")["settings"] != nil)
         for id in 2...3 {
             let rejections = try ask(cluster.address(id), "rejections")["rejections"] as? [NSDictionary]
-            #expect(rejections == [], "broker \(id)")
+            // The wait for the brokers may have asked this one during its start.
+            let later = rejections?.filter { !"\($0)".contains("the node is starting") }
+            #expect(later == [], "broker \(id)")
         }
     }
 
