@@ -20,6 +20,8 @@ public final class BackupRun {
     private var commits: [BackupContent.Commit] = []
     /// Whether the backup will be what the cluster has.
     private var isComplete = true
+    /// If a coordinator is absent, the groups that were found. The others keep their earlier offsets.
+    private var partialGroups: NameSet?
     /// Whether the cluster has deleted or lost records in a way that an operator has to know of.
     private var hasLosses = false
     private let start = SystemClock().wallClockMilliseconds()
@@ -80,7 +82,7 @@ public final class BackupRun {
         try await copy(topics, &progress, isStopRequested)
         if isStopRequested() { throw CommandFailure("interrupted; the same command continues the backup") }
         try await checkIDs(topics)
-        content.commits = commits
+        content.commits = commits + content.commits.filter { partialGroups?.contains($0.group) == false }
         try await readClusterSettings()
         content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: observer.warn)
         if isComplete { content.completed = start }
@@ -310,6 +312,7 @@ public final class BackupRun {
             admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: observer.warn)
         {
             isComplete = false
+            partialGroups = NameSet(groups.found.map(\.id))
         }
         var commits: [BackupContent.Commit] = []
         for group in groups.found {

@@ -73,7 +73,7 @@ public final class RestoreRun {
         var progress = CopyProgress(records: total, observer)
         try await write(restored.map(\.topic), isOpen: true, storedID: storedID, &progress)
         try await write(complete, isOpen: false, storedID: storedID, &progress)
-        for topic in restored { try await topic.finish() }
+        for topic in restored { try await topic.finish(target) }
         try await restoreCommits()
         if isWhole { try await restoreClusterSettings(target) }
         await restoreGroupSettings()

@@ -56,6 +56,8 @@ struct RestoreTarget {
     static func addCommits(_ all: [BackupContent.Commit], _ client: Client, complain: (String) -> Void)
         async throws
     {
+        // A coordinator refuses the offsets of a topic that it does not know yet.
+        await Admin(client).waitUntilKnown(topics: NameSet(all.map(\.partition.topic)).sorted())
         for (group, commits) in NameDictionary(grouping: all, by: \.group).sorted(by: {
             $0.key < $1.key
         }) {

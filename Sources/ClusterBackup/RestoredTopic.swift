@@ -66,13 +66,16 @@ struct RestoredTopic {
     }
 
     /// Gives the topic the settings of the backup.
-    func finish() async throws {
+    func finish(_ target: RestoreTarget) async throws {
         let wanted = Dictionary(
             topic.settings.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
-        var changes = try await changedSettings().keys.filter { wanted[$0] == nil }.sorted()
+        // The broker that is asked may not know of the temporary settings yet.
+        let temporary = Self.temporarySettings(target.timestampLimits).map(\.name)
+        var changes = try await Set(changedSettings().keys).union(temporary).filter { wanted[$0] == nil }
+            .sorted()
             .map { ($0, ConfigChange.delete) }
         changes += topic.settings.map { ($0.name, .set($0.value)) }
-        if !changes.isEmpty { try await admin.alterSettings(of: .topic(topic.name), changes) }
+        try await admin.alterSettings(of: .topic(topic.name), changes)
     }
 
     private func changedSettings() async throws -> [String: String] {

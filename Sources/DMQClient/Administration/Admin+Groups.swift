@@ -274,11 +274,11 @@ extension Admin {
         return try await askCoordinator(
             of: group, request, versions: 2...9,
             code: { response in
-                let code = response.topics.first?.partitions.first?.errorCode ?? .none
                 let passing: [ErrorCode] = [
                     .notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable,
                 ]
-                return passing.contains(code) ? code : .none
+                return response.topics.flatMap(\.partitions).map(\.errorCode).first(where: passing.contains)
+                    ?? .none
             },
             { response, broker in
                 Self.results(
