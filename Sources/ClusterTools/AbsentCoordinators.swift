@@ -30,4 +30,13 @@ public enum AbsentCoordinators {
                 + " broker is down; see dmq broker list")
         return false
     }
+
+    /// The same for work that needs the whole list: throws the reasons.
+    static func refuse(
+        _ admin: Admin, topic: String, _ subject: String, _ failures: [(broker: Int32, error: ClientError)]
+    ) async throws {
+        var reasons: [String] = []
+        if try await report(admin, topic: topic, subject, failures, to: { reasons.append($0) }) { return }
+        throw CommandFailure(reasons.joined(separator: "; "))
+    }
 }

@@ -11,7 +11,8 @@ struct CommittedOffsets {
     init(_ client: Client) async throws {
         admin = Admin(client)
         let groups = try await admin.listGroups()
-        if let failure = groups.failures.first { throw failure.error }
+        try await AbsentCoordinators.refuse(
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures)
         for group in groups.found where group.type != "share" {
             for (partition, position) in try await admin.groupOffsets(of: group.id) {
                 offsets[partition, default: []].append((group.id, position))

@@ -96,9 +96,7 @@ public struct MirrorReversal {
             return stage != .cutting && stage?.follows != true
         }
         let (own, other) = (try await logs(open, former.client), try await logs(open, promoted.client))
-        // Without the size of a log, no deletion counts as retention by size.
-        let replicas = try await Admin(former.client).describeLogDirectories().found.flatMap(\.replicas)
-        let sizes = Dictionary(replicas.map { ($0.partition, $0.byteCount) }, uniquingKeysWith: max)
+        let sizes = LogSizes(former.client)
         var orders: [ManageMirrorRequest.Topic] = []
         for (index, topic) in open.enumerated() {
             orders.append(try await planCut(topic, (own[index], other[index]), sizes, giveUp))
@@ -124,7 +122,8 @@ public struct MirrorReversal {
     private func abortTransactions(in topics: NameSet) async throws {
         let admin = Admin(former.client)
         let open = try await admin.listTransactions(states: ["Ongoing"])
-        if let failure = open.failures.first { throw failure.error }
+        try await AbsentCoordinators.refuse(
+            admin, topic: AbsentCoordinators.ofTransactions, "transactions", open.failures)
         for listed in open.found {
             let transaction = try await admin.describeTransaction(listed.id)
             if transaction.partitions.contains(where: { topics.contains($0.topic) }) {
@@ -164,7 +163,7 @@ public struct MirrorReversal {
 
     private func planCut(
         _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]),
-        _ sizes: [TopicPartition: Int64], _ giveUp: (StoredBatches, Range<Offset>) async throws -> Void
+        _ sizes: LogSizes, _ giveUp: (StoredBatches, Range<Offset>) async throws -> Void
     ) async throws -> ManageMirrorRequest.Topic {
         let (own, other) = logs
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
@@ -179,11 +178,11 @@ public struct MirrorReversal {
             if retention.compacts, log.offsets.overlaps(cut..<end) { cut = .zero }
             // Records that only the former source has deleted would be missing after the next promotion.
             let start = min(log.offsets.lowerBound, cut)
-            if start > other[index].offsets.lowerBound,
-                !retention.mayHaveDeleted(
-                    try await other[index].batch(at: start - 1), logByteCount: sizes[log.partition] ?? 0)
-            {
-                cut = .zero
+            if start > other[index].offsets.lowerBound {
+                let isExpired = try await retention.mayHaveDeleted(other[index].batch(at: start - 1)) {
+                    try await sizes.byteCount(of: log.partition, at: topic.partitions[index].leader)
+                }
+                if !isExpired { cut = .zero }
             }
             order.cutOffsets.append(cut.rawValue)
             order.endOffsets.append(end.rawValue)

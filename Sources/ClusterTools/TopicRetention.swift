@@ -22,9 +22,13 @@ struct TopicRetention {
     }
 
     /// - Parameter logByteCount: what is left of the log. Retention never takes it below `retention.bytes`.
-    func mayHaveDeleted(_ batch: RecordBatchHeader?, logByteCount: Int64) -> Bool {
+    func mayHaveDeleted(_ batch: RecordBatchHeader?, logByteCount: () async throws -> Int64) async rethrows
+        -> Bool
+    {
         guard let batch, values["cleanup.policy"]?.contains("delete") == true else { return false }
         let age = SystemClock().wallClockMilliseconds().subtractingSaturated(batch.maxTimestamp.rawValue)
-        return logByteCount >= limit("retention.bytes") ?? .max || age > limit("retention.ms") ?? .max
+        if age > limit("retention.ms") ?? .max { return true }
+        guard let byteCount = limit("retention.bytes") else { return false }
+        return try await logByteCount() >= byteCount
     }
 }
