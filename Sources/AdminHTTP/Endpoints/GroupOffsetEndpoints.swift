@@ -104,7 +104,7 @@ enum GroupOffsetEndpoints {
         if needsValue != (value != nil) {
             throw body.wrong("value", needsValue ? "is missing" : "has no meaning with \(word)")
         }
-        let committed = try CommittedOffsets.ask(of: id, call)
+        let committed = try currentOffsets(of: id, call)
         let places = try places(committed, body, call)
         let changes = try changes(places, committed, target.with(value ?? 0), call)
         let obstacle = try obstacle(id, call)
@@ -221,7 +221,7 @@ enum GroupOffsetEndpoints {
                     to: try fields.integer("to", 0...Int64.max)))
         }
         let committed = Dictionary(
-            try CommittedOffsets.ask(of: id, call).map { ($0.partition, $0.offset) },
+            try currentOffsets(of: id, call).map { ($0.partition, $0.offset) },
             uniquingKeysWith: { first, _ in first })
         for change in changes where committed[change.place] != change.from {
             throw RequestRefusal(
@@ -235,6 +235,14 @@ enum GroupOffsetEndpoints {
                 for change in changes { json.object { write(change, &$0) } }
             }
         }
+    }
+
+    private static func currentOffsets(of id: String, _ call: Call) throws(RequestRefusal)
+        -> [CommittedOffsets.Entry]
+    {
+        // For the first group of a cluster, the look-up creates the topic of the coordinators.
+        _ = try call.ask(FindCoordinatorRequest(key: id), version: 3)
+        return try CommittedOffsets.ask(of: id, call)
     }
 
     private static func commit(
