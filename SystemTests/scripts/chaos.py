@@ -86,10 +86,11 @@ class Cluster:
         found = json.loads(self.get(via, f"/api/v1/metadata/topics/{topic}"))["partitions"]
         return [(partition["leader"], sorted(partition["isr"])) for partition in found]
 
-    def is_whole(self):
-        """Whether all replicas are in sync, and the preferred ones lead."""
+    def settled_leaders(self):
+        """None until all replicas are in sync, and the preferred ones lead."""
         found = json.loads(self.get(1, f"/api/v1/metadata/topics/{TOPIC}"))["partitions"]
-        return all(one["leader"] == one["replicas"][0] and len(one["isr"]) == 3 for one in found)
+        is_settled = all(one["leader"] == one["replicas"][0] and len(one["isr"]) == 3 for one in found)
+        return [one["leader"] for one in found] if is_settled else None
 
     def create(self, topic, *options):
         count = str(PARTITION_COUNT)
@@ -156,7 +157,8 @@ def check_reports(cluster, node, other, trouble, problem):
 
 def check_fault(cluster, writer, name, strikes_controller):
     arguments, trouble, event, problem = FAULTS[name]
-    wait_for("the preferred leaders", cluster.is_whole)
+    before = wait_for("the preferred leaders", cluster.settled_leaders)
+    assert set(before) == set(NODES), before
     controller = wait_for("a controller", lambda: max(cluster.overview(1)["controllerId"], 0))
     node = controller if strikes_controller else controller % 3 + 1
     other = node % 3 + 1
@@ -185,7 +187,7 @@ def check_fault(cluster, writer, name, strikes_controller):
         assert [in_sync for _, in_sync in cluster.partitions(other)] == [others] * PARTITION_COUNT
 
     end(chaos)
-    wait_for("the leaders return", cluster.is_whole)
+    wait_for("the leaders return", lambda: cluster.settled_leaders() == before)
     wait_for("health", lambda: cluster.dmq("cluster", "health").returncode == 0)
     if event:
         recovery = "has free space again" if name == "full" else "has recovered"

@@ -102,7 +102,7 @@ struct PeerTests {
 
     @Test("a coordinator that does not answer keeps a producer waiting for five seconds, not forever")
     func silentCoordinator() throws {
-        let node = try TestNode()
+        let node = try TestNode([(key: "transaction.state.log.replication.factor", value: "1")])
         let client = try node.client()
         let silent = try Socket.listen()
         try registerPeer(node, client, port: try silent.port())
