@@ -134,6 +134,7 @@ extension PartitionLog {
                 segment: segments.active, offsets: nil,
                 times: nil, transactions: nil, snapshot: nil)
         }
+        segments.active.extendDigests()
         let point = nextRecoveryPoint
         let isAtEnd = point == logEndOffset && producers.count > 0 && snapshotOffset != point
         let snapshot =

@@ -2,7 +2,7 @@ internal import Base
 public import RecordFormat
 internal import SystemIO
 
-/// The offset checkpoint files of one log directory, which recovery relies on. Thread-safe.
+/// The checkpointed offsets and the inventories of a log directory's logs, for recovery. Thread-safe.
 ///
 /// Each file is replaced atomically and durably. Changes stay in memory until the next `write`, except that a
 /// lowered recovery point is written at once.
@@ -14,6 +14,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         public var logStartOffset: Offset?
         public var highWatermark: Offset?
         public var firstDirtyOffset: Offset?
+        /// Nil for a log that another broker has left, until its first checkpoint.
+        var inventory: LogInventory? = LogInventory()
 
         public init() {}
     }
@@ -23,6 +25,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
 
     private struct State: Sendable {
         var offsets: [TopicPartition: Offsets]
+        var scrub: ScrubPosition
         /// Partitions that were removed in memory but are still listed in the files on disk.
         var unwrittenRemovals: Set<TopicPartition> = []
         /// The number of times that a truncation has lowered a checkpointed offset. `writtenLowered` counts
@@ -37,45 +40,34 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         var writtenLogStarts = 0
     }
 
-    /// Lets only one thread at a time write the checkpoint files.
-    private let writing = Locked(())
+    /// Lets only one thread at a time write the files.
+    private let files: Locked<CheckpointFiles>
+    private typealias Kind = CheckpointFiles.Kind
 
-    /// Reads the checkpoint files. A malformed file is ignored with a warning; the logs are then recovered
-    /// from their beginning.
-    init(directory: LogDirectory) throws(LogError) {
+    /// Reads the files, and repairs those that are damaged.
+    init(directory: LogDirectory, _ lastRun: CheckpointFiles.LastRun) throws {
         self.directory = directory
-        var all: [TopicPartition: Offsets] = [:]
-        for kind in Self.kinds {
-            let path = LogLayout.path(directory.path, kind.name)
-            do throws(StateFileError) {
-                guard let file = try OffsetCheckpoint.read(path, directory.fileSystem) else { continue }
-                for entry in file.entries {
-                    all[entry.partition, default: Offsets()][keyPath: kind.field] = entry.offset
-                }
-            } catch {
-                if case .io(let cause) = error { throw .io(cause) }
-                directory.logger.log(.warn, "checkpoint unreadable, ignored", [LogField("reason", error)])
+        let files = try CheckpointFiles(directory, lastRun)
+        self.files = Locked(files)
+        state = Locked(
+            State(offsets: files.inventory.logs, scrub: files.inventory.scrub, version: files.isBehind ? 1 : 0))
+    }
+
+    /// The scrubber's position. The next `write` stores a change.
+    public var scrubPosition: ScrubPosition {
+        get { state.withLock { $0.scrub } }
+        set {
+            state.withLock { state in
+                state.scrub = newValue
+                state.version += 1
             }
         }
-        state = Locked(State(offsets: all))
     }
 
-    private struct Kind: @unchecked Sendable {
-        // @unchecked: the key path in `field` is immutable and captures no values.
-        let name: String
-        let field: WritableKeyPath<Offsets, Offset?>
+    /// The partitions that should have segments here.
+    var partitionsWithSegments: [TopicPartition] {
+        state.withLock { $0.offsets.compactMap { $1.inventory?.segments.isEmpty == false ? $0 : nil } }
     }
-
-    private static let logStarts = Kind(name: LogLayout.logStartOffsetCheckpoint, field: \.logStartOffset)
-    private static let recoveryPoints = Kind(name: LogLayout.recoveryPointCheckpoint, field: \.recoveryPoint)
-    private static let cleanerOffsets = Kind(
-        name: LogLayout.cleanerOffsetCheckpoint, field: \.firstDirtyOffset)
-    private static let highWatermarks = Kind(
-        name: LogLayout.highWatermarkCheckpoint, field: \.highWatermark)
-    /// The checkpoint files, in the order in which they are written. Log start offsets must be written before
-    /// recovery points. Recovery trusts the state below a recovery point, and that state may have been built
-    /// without the records below the new log start offset.
-    private static let kinds = [logStarts, recoveryPoints, highWatermarks, cleanerOffsets]
 
     public subscript(partition: TopicPartition) -> Offsets {
         state.withLock { $0.offsets[partition] ?? Offsets() }
@@ -118,7 +110,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
             ($0.unwrittenRemovals, $0.version, $0.writtenVersion)
         }
         guard version != written else { return }
-        try write(Self.kinds)
+        try write(Kind.allCases)
         state.withLock { state in
             state.unwrittenRemovals.subtract(removals)
             state.writtenVersion = max(state.writtenVersion, version)
@@ -136,17 +128,18 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
                 state.lowered += 1
                 state.version += 1
             }
+            state.offsets[partition]?.inventory?.truncate(to: offset)
             return (state.lowered, state.lowered > state.writtenLowered)
         }
         guard mustWrite else { return }
-        try write([Self.cleanerOffsets, Self.recoveryPoints, Self.highWatermarks])
+        try write([.cleanerOffsets, .recoveryPoints, .highWatermarks])
         state.withLock { $0.writtenLowered = max($0.writtenLowered, lowered) }
     }
 
     /// Sets the partition's log start offset and writes its checkpoint file at once.
     func writeLogStart(of partition: TopicPartition, at offset: Offset) throws(LogError) {
         update(partition) { $0.logStartOffset = offset }
-        try write([Self.logStarts])
+        try write([.logStarts])
     }
 
     /// Sets the partition's log start offset in memory. Does not block.
@@ -162,29 +155,48 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
     /// Makes durable the log start offsets that `noteLogStart` has recorded, up to its call that returned
     /// `number`. Threads that call this while the file is being written share the next write.
     func writeLogStarts(upTo number: Int) throws(LogError) {
-        try write([Self.logStarts]) { state in state.writtenLogStarts >= number }
+        try write([.logStarts]) { state in state.writtenLogStarts >= number }
     }
 
-    /// Replaces the checkpoint files of `kinds`.
+    /// Records durably that this release has registered with `epoch`, before `.dmq_brokerepoch` says so.
+    func writeBrokerEpoch(_ epoch: Int64) throws(LogError) {
+        files.withLock { $0.inventory.brokerEpoch = epoch }
+        try write([])
+    }
+
+    /// Writes all changes, and records durably that the clean shutdown marker is about to be written.
+    func close(markerEpoch: Int64) throws(LogError) {
+        files.withLock { ($0.inventory.isClosed, $0.inventory.markerEpoch) = (true, markerEpoch) }
+        try write(hasChanged ? Kind.allCases : [])
+    }
+
+    /// Reads the files of the log directory again, and replaces those that are damaged. Waits for the disk.
+    public func scrub() throws(LogError) {
+        try directory.checkOnline()
+        let failure: LogError? = files.withLock { files in
+            do {
+                if !files.inventory.isClosed { try files.scrub() }
+                return nil
+            } catch {
+                return directory.writeFailed(error)
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    /// Replaces the inventory and the checkpoint files of `kinds`.
     /// - Parameter isDone: returns true if another thread has written the caller's change meanwhile.
     private func write(
         _ kinds: [Kind], unless isDone: @Sendable (State) -> Bool = { _ in false }
     ) throws(LogError) {
-        let hasLogStarts = kinds.contains { $0.name == Self.logStarts.name }
-        let failure: StateFileError? = writing.withLock { _ in
-            let (all, logStarts, isDone) = state.withLock { ($0.offsets, $0.logStarts, isDone($0)) }
-            if isDone { return nil }
+        let failure: StateFileError? = files.withLock { files in
+            let current = state.withLock { $0 }
+            if isDone(current) { return nil }
+            (files.inventory.logs, files.inventory.scrub) = (current.offsets, current.scrub)
             do throws(StateFileError) {
-                for kind in kinds {
-                    let entries = all.compactMap { partition, offsets in
-                        offsets[keyPath: kind.field].map { OffsetCheckpoint.Entry(partition, $0) }
-                    }
-                    let path = LogLayout.path(directory.path, kind.name)
-                    try OffsetCheckpoint(entries.sorted(by: Self.byName)).write(
-                        to: path, directory.fileSystem)
-                }
-                if hasLogStarts {
-                    state.withLock { $0.writtenLogStarts = max($0.writtenLogStarts, logStarts) }
+                try files.write(kinds)
+                if kinds.contains(.logStarts) {
+                    state.withLock { $0.writtenLogStarts = max($0.writtenLogStarts, current.logStarts) }
                 }
                 return nil
             } catch {
@@ -192,9 +204,5 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
             }
         }
         if let failure { throw directory.writeFailed(failure) }
-    }
-
-    private static func byName(_ left: OffsetCheckpoint.Entry, _ right: OffsetCheckpoint.Entry) -> Bool {
-        (left.partition.topic, left.partition.partition) < (right.partition.topic, right.partition.partition)
     }
 }

@@ -7,6 +7,15 @@ public struct DiskAccess: Sendable {
     /// In monotonic nanoseconds.
     public let now: UInt64
     let trustNanoseconds: UInt64
+    /// Whether even batches that were just written are verified.
+    private(set) var verifiesAll = false
+
+    /// The same access for a reader that builds lasting state from the batches, such as a new replica.
+    public var verifying: DiskAccess {
+        var access = self
+        access.verifiesAll = true
+        return access
+    }
 
     /// The read waits for the disk where it has to: for recovery, tools and background work.
     public static var blocking: DiskAccess { DiskAccess(isBlocking: true, now: 0, trustNanoseconds: 0) }
@@ -87,7 +96,9 @@ public final class DiskRead: @unchecked Sendable {
 
     /// Records that the load is under way, so that its bytes count as those of a backfill.
     public func begin(_ access: DiskAccess) {
+        if part != nil { for segment in segments { segment.health.verifiedIndexes = 0 } }
         if range.isEmpty { return }
+        segments[0].distrustOffsets(from: range.lowerBound)
         let backfill = segments[0].cache.backfill ?? Backfill()
         segments[0].cache.backfill = backfill
         backfill.noteLoad(range, access)
@@ -95,6 +106,12 @@ public final class DiskRead: @unchecked Sendable {
 
     /// Records that the lane may use the files that `run` has opened.
     public func finish(_ outcome: Outcome, _ access: DiskAccess) {
+        if let (name, _) = outcome.failure.flatMap({ LogError.io($0).damagedFile }),
+            let segment = segments.first(where: { $0.baseOffset == name.baseOffset }),
+            !segment.health.faults.contains(where: { $0.positions.overlaps(range) })
+        {
+            segment.suspect()
+        }
         guard let part, outcome.failure == nil else { return }
         for segment in segments { segment.cache.trust(part, access) }
     }
@@ -155,8 +172,7 @@ public final class DiskRead: @unchecked Sendable {
             if file.isCached(piece) { continue }
             if try !file.loadIntoCache(piece) { outcome.wasEvicted = true }
             outcome.byteCount += piece.count
-            let rest = (timeSource.monotonicNanoseconds() &- start) &* ReadBudget.pauseFactor
-            guard pause(isShared ? min(rest, ReadBudget.longestPauseNanoseconds) : 0) else { return }
+            guard pause(isShared ? ReadBudget.pause(after: start, timeSource) : 0) else { return }
         }
     }
 }

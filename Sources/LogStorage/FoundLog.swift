@@ -18,6 +18,8 @@ struct FoundLog: Sendable {
     let partition: TopicPartition
     let path: String
     let opened: OpenedDirectory
+    /// Whether only the inventory has the log, and its directory is gone.
+    var isLost = false
 }
 
 extension LogStore {
@@ -52,7 +54,17 @@ extension LogStore {
     ) -> RecoveredPartition? {
         let directory = found.opened.directory
         do {
-            let metadata = try PartitionMetadata.read(ofLog: found.path, directory.fileSystem)
+            let recorded = found.opened.checkpoints[found.partition].inventory?.topicID
+            let metadata: PartitionMetadata?
+            if let recorded, case .open = choosing(found.partition, recorded) {
+                try restore(found, recorded)
+                metadata = PartitionMetadata(topicID: recorded)
+            } else if found.isLost {
+                found.opened.checkpoints.remove(found.partition)
+                return nil
+            } else {
+                metadata = try PartitionMetadata.read(ofLog: found.path, directory.fileSystem)
+            }
             switch choosing(found.partition, metadata?.topicID) {
             case .leave: return nil
             case .open(let settings, let topicID):
@@ -67,6 +79,16 @@ extension LogStore {
             noteUnopened(found.path, found.opened, directory.writeFailed(error))
             return nil
         }
+    }
+
+    /// Gives a log the directory and the topic ID that its inventory has, durably.
+    private func restore(_ found: FoundLog, _ topicID: TopicID) throws {
+        let directory = found.opened.directory
+        if found.isLost {
+            try directory.fileSystem.createDirectory(found.path)
+            try directory.fileSystem.syncDirectory(directory.path)
+        }
+        try StateFileCheck.restore(topicID, in: LogPlace(directory: directory, path: found.path))
     }
 
     /// Renames a partition directory to `-stray`, so that it is not opened as a log again. Durable on return.

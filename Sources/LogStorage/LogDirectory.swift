@@ -20,6 +20,8 @@ public final class LogDirectory: @unchecked Sendable {
     public let readBudget = ReadBudget()
     /// The requests that are under way, and whether the disk keeps up with them.
     public let activity = DiskActivity()
+    /// The damaged files that were found here, and their repairs.
+    public let ledger: DamageLedger
 
     /// How much free space the volume has.
     private enum Room {
@@ -55,16 +57,19 @@ public final class LogDirectory: @unchecked Sendable {
 
     /// - Parameters:
     ///   - recycleByteCount: the most that deleted segments' files may hold for reuse; 0 switches reuse off.
+    ///   - timeSource: dates the repairs in `ledger`.
     ///   - onFailure: called once, by the thread that met the failure.
     public init(
         path: String, fileSystem: any FileSystem, logger: Logger = .silent, reserveByteCount: Int64 = 0,
-        recycleByteCount: Int64 = 0, onFailure: (@Sendable (LogDirectory, IOError) -> Void)? = nil
+        recycleByteCount: Int64 = 0, timeSource: (any TimeSource)? = nil,
+        onFailure: (@Sendable (LogDirectory, IOError) -> Void)? = nil
     ) {
         self.path = path
         self.fileSystem = fileSystem
         self.logger = logger
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
+        ledger = DamageLedger(logger, timeSource)
         recycledFiles = RecycledFiles(
             directoryPath: path, fileSystem: fileSystem, limitByteCount: recycleByteCount)
     }

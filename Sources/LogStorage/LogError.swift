@@ -48,6 +48,8 @@ public enum LogError: Error, Sendable {
     /// A follower's append has started file work that must end first. Nothing was appended; the follower
     /// repeats the append after `PartitionLog.afterFileWork`.
     case awaitsFileWork(path: String)
+    /// The operation has met damage that a repair may remove, so it can be retried (KAFKA_STORAGE_ERROR).
+    case awaitsRepair(reason: String)
 }
 
 extension LogError {
@@ -103,6 +105,7 @@ extension LogError: CustomStringConvertible {
         case .stateFile(let error): return "\(error)"
         case .closed(let path): return "the log \(path) is closed"
         case .notInMemory(let read): return "the records are not yet loaded from \(read.directory.path)"
+        case .awaitsRepair(let reason): return "the log waits for a repair: \(reason)"
         case .awaitsFileWork(let path): return "the log \(path) waits for the disk"
         }
     }

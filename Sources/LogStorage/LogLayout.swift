@@ -4,6 +4,7 @@
 //     .lock                                held while a broker uses the directory
 //     .kafka_cleanshutdown                 written last at a clean stop, removed at start
 //     .dmq_brokerepoch                     the broker epoch of the last registration
+//     .dmq_inventory                       what the directory should contain, with a checksum
 //     dmq-journal-<number>                 appends whose segments may not be synced; removed at a clean stop
 //     meta.properties                      the IDs of the cluster, the node and the directory
 //     recovery-point-offset-checkpoint     recovery points: each log is durable below its own
@@ -87,6 +88,7 @@ public enum LogLayout {
     public static let cleanerOffsetCheckpoint = "cleaner-offset-checkpoint"
     public static let cleanShutdownMarker = ".kafka_cleanshutdown"
     public static let brokerEpochFile = ".dmq_brokerepoch"
+    public static let inventory = ".dmq_inventory"
     public static let lockFile = ".lock"
     private static let journalPrefix = "dmq-journal-"
 

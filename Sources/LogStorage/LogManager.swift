@@ -24,6 +24,8 @@ public final class LogManager: RecoveryPointKeeper {
     /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
     /// checkpoint early instead of waiting for the interval.
     public private(set) var wantsCheckpoint = false
+    /// Is called with each log that needs a check or a repair. Set it before the first log is added.
+    public var onSuspicion: ((TopicPartition) -> Void)?
     /// How many of `logs` are in each directory.
     private var logCounts: [String: Int] = [:]
 
@@ -121,11 +123,15 @@ public final class LogManager: RecoveryPointKeeper {
         log.fileWork.worker = fileWorker
         logs[log.partition] = log
         logCounts[log.directory.path, default: 0] += 1
+        guard let onSuspicion, log.partition.isRepairable else { return }
+        log.place.onSuspicion = { [partition = log.partition] in onSuspicion(partition) }
+        if log.firstSuspectOffset != nil || !log.damagedParts.isEmpty { onSuspicion(log.partition) }
     }
 
     func unregister(_ partition: TopicPartition) {
         guard let log = logs.removeValue(forKey: partition) else { return }
         logCounts[log.directory.path, default: 0] -= 1
+        log.place.onSuspicion = nil
     }
 
     func checkpoints(of log: PartitionLog) -> DirectoryCheckpoints? {
@@ -177,7 +183,9 @@ public final class LogManager: RecoveryPointKeeper {
 
     func note(_ point: RecoveryPoint, of log: PartitionLog) {
         log.notedLogStartOffset = max(log.notedLogStartOffset, point.logStartOffset)
+        let inventory = log.partition.isRepairable ? LogInventory(of: log, below: point.recoveryPoint) : nil
         checkpoints(of: log)?.update(log.partition) { offsets in
+            offsets.inventory = inventory
             offsets.recoveryPoint = point.recoveryPoint
             offsets.logStartOffset = log.notedLogStartOffset
             offsets.highWatermark = log.highWatermark

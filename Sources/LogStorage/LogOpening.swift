@@ -17,6 +17,12 @@ public struct LogOpening: Sendable {
     public let wasShutDownCleanly: Bool
     /// The offset below which the journal has shown all records to be durable. Missing ones are damage.
     var journaledEndOffset = Offset.zero
+    /// What the log should have; nil if it is adopted as it is.
+    var inventory: LogInventory?
+    /// Whether recovery goes on behind damage, because the log can be repaired by range.
+    var isRepairable = false
+    /// The base offsets of the segments whose damage has stopped an earlier attempt to recover the log.
+    var doubtedSegments: Set<Offset> = []
 
     public init(
         partition: TopicPartition, path: String, configuration: LogConfiguration = LogConfiguration(),

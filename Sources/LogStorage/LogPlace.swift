@@ -5,6 +5,8 @@ internal import SystemIO
 final class LogPlace {
     let directory: LogDirectory
     private(set) var path: String
+    /// Tells the lane that a segment needs a check or a repair. Nil if nothing repairs this log.
+    var onSuspicion: (() -> Void)?
 
     init(directory: LogDirectory, path: String) {
         self.directory = directory

@@ -17,13 +17,16 @@ struct LogRecovery {
     var log = RecoveredLog()
     /// The first offset that was scanned. Producer state and transaction indexes are rebuilt from here on.
     private var scannedFrom: Offset?
-    /// The leader epochs found in scanned batches, each with its first offset.
-    private var scannedEpochs: [(LeaderEpoch, Offset)] = []
+    private var epochs = EpochRecovery()
+    private(set) var audit: LogAudit
+    /// Whether the last segment lacks synced records at its end.
+    private var endsInDamage = false
 
     init(opening: LogOpening, place: LogPlace, context: ScanContext) {
         self.opening = opening
         self.place = place
         self.context = context
+        audit = LogAudit(opening, place, [])
         logger = place.directory.logger.named("recovery")
     }
 
@@ -40,6 +43,8 @@ struct LogRecovery {
                 PendingLogCreation(
                     topicID: metadata?.topicID, number: place.directory.childCount))
         }
+        audit = LogAudit(opening, place, entries)
+        log.leftovers = audit.inventory?.leftovers ?? RepairLeftovers()
         let bases = try tidyFiles()
         if bases.isEmpty {
             try beginEmpty()
@@ -51,9 +56,10 @@ struct LogRecovery {
         log.checkpointedLogStartOffset = opening.logStartOffset ?? .zero
         log.checkpointedRecoveryPoint = min(opening.recoveryPoint ?? .zero, log.logEndOffset)
         log.purgedEndOffset = try readPurgedEndOffset()
-        try recoverLeaderEpochs()
+        log.leaderEpochs = try epochs.finish(self)
         try recoverProducers()
         try publishIndexes()
+        reportDamage()
         log.isUntouched = opening.wasShutDownCleanly && !hasChanged && scannedFrom == nil
         return log
     }
@@ -120,6 +126,7 @@ struct LogRecovery {
         }
         let present = Set(files)
         var swaps: [Offset] = []
+        var orphans: [LogFileName] = []
         var removed = false
         for file in files {
             let log = LogFileName(
@@ -128,6 +135,7 @@ struct LogRecovery {
                 kind: file.kind, suffix: file.suffix, hasLog: present.contains(log))
             switch FileRecovery.action(for: facts) {
             case .keep?: continue
+            case .remove? where file.suffix == nil: orphans.append(file)
             case .remove?:
                 _ = try names()
                 try fileSystem.remove(place.filePath(file.kind, file.baseOffset, suffix: file.suffix))
@@ -145,6 +153,17 @@ struct LogRecovery {
             bases.subtract(covered)
             bases.insert(swap)
             logger.log(.info, "compaction completed", [LogField("path", place.filePath(.log, swap))])
+        }
+        let restored = try audit.restoreSegments(beside: bases.sorted(), files)
+        bases.formUnion(restored)
+        // The transaction index of a lost segment still says which earlier records were aborted.
+        orphans.removeAll { bases.contains($0.baseOffset) }
+        if !restored.isEmpty || !orphans.isEmpty {
+            let names = try names()
+            for file in orphans {
+                try SegmentSwap.removeIfPresent(place.filePath(file.kind, file.baseOffset), fileSystem)
+            }
+            try names.sync()
         }
         return bases.sorted()
     }
@@ -176,7 +195,10 @@ struct LogRecovery {
                 wasShutDownCleanly: opening.wasShutDownCleanly,
                 extent: extent(of: bases[index], next: next, recoveryPoint),
                 indexes: try indexState(of: segment))
-            guard let action = SegmentRecovery.action(for: facts) else {
+            let special = try audit.assess(segment, next: next)
+            if special == nil, facts.indexes == .missingOrDamaged { audit.noteMissingIndex(of: segment) }
+            segment.distrustOffsets()
+            guard let action = special ?? SegmentRecovery.action(for: facts) else {
                 invariantFailed("no row of the table for \(facts)")
             }
             log.segments.append(segment)
@@ -237,7 +259,12 @@ struct LogRecovery {
     /// Finds the log end offset in the last segment after a clean shutdown; scans the segment if that fails.
     private mutating func trustLast(_ segment: LogSegment, _ recoveryPoint: Offset) throws -> Bool {
         do {
-            log.logEndOffset = try segment.endOffsetByIndex(buffer: context.buffer)
+            let end = try segment.endOffsetByIndex(buffer: context.buffer)
+            guard end == audit.closedEndOffset ?? end else {
+                throw LogError.corrupt(
+                    path: segment.filePath, position: segment.byteCount, reason: "it ends at offset \(end)")
+            }
+            log.logEndOffset = end
             return true
         } catch {
             logger.log(
@@ -268,10 +295,12 @@ struct LogRecovery {
         let buffer = IOBuffer(
             byteCount: Int(min(Int64(SegmentScanner.windowByteCount), max(fileByteCount, 4096))))
         var nextOffset = start?.offset ?? segment.baseOffset
-        var scanner = try SegmentScanner(
-            file: file, from: start?.position ?? 0, segmentBaseOffset: segment.baseOffset,
-            order: OffsetOrder(from: nextOffset, to: next), buffer: buffer)
+        segment.uncheckedBytes = 0..<(start?.position ?? 0)
+        var scanner = try scanner(
+            of: segment, file, from: OffsetPosition(offset: nextOffset, position: start?.position ?? 0),
+            next: next, buffer)
         let indexInterval = opening.configuration.indexIntervalByteCount
+        let recordedEpochsEnd = audit.leaderEpochs?.endOffset ?? .zero
         // Kafka's compaction may have left a gap before the part that is scanned, and at the segment's end.
         var hasGaps = start != nil && next == recoveryPoint
         while true {
@@ -287,15 +316,53 @@ struct LogRecovery {
                 // only some of them, the next recovery would start there and skip the batches before.
                 let isKept = start != nil && header.lastOffset < recoveryPoint
                 segment.noteBatch(header, indexInterval: isKept ? Int.max : indexInterval)
-                noteEpoch(header)
+                if header.baseOffset >= recordedEpochsEnd { epochs.note(header) }
             case .end(let end, let reason):
                 log.logEndOffset = max(log.logEndOffset, nextOffset)
-                let facts = facts(end, next: next, recoveryPoint, hasGaps: hasGaps)
+                let facts = facts(end, next: next, recoveryPoint, hasGaps: hasGaps && !audit.reachesNext(segment))
+                if let found = try skipDamage(in: segment, file, facts, reason, scanner.position, next: next) {
+                    nextOffset = found.offset
+                    scanner = try self.scanner(of: segment, file, from: found, next: next, buffer)
+                    continue
+                }
                 return try finishScan(
-                    of: segment, file, facts, reason, scanner.position, recoveryPoint,
+                    of: segment, file, facts, reason, scanner.position, next: next,
                     fileByteCount: fileByteCount)
             }
         }
+    }
+
+    private func scanner(
+        of segment: LogSegment, _ file: any File, from start: OffsetPosition, next: Offset?, _ buffer: IOBuffer
+    ) throws(IOError) -> SegmentScanner {
+        let order = OffsetOrder(from: start.offset, to: next ?? audit.closedEndOffset)
+        guard opening.doubtedSegments.contains(segment.baseOffset) else {
+            return try SegmentScanner(
+                file: file, from: start.position, segmentBaseOffset: segment.baseOffset, order: order,
+                buffer: buffer)
+        }
+        return try SegmentScanner(
+            PacedReader(file), start.position..<Int64.max, segmentBaseOffset: segment.baseOffset, order: order)
+    }
+
+    /// The offset below which all records are known to have been synced.
+    private var syncedEndOffset: Offset { max(opening.recoveryPoint ?? .zero, opening.journaledEndOffset) }
+
+    /// If a scan has stopped at damage and valid batches follow, notes the fault and returns the first one.
+    private func skipDamage(
+        in segment: LogSegment, _ file: any File, _ facts: TailRecovery.Facts, _ reason: String,
+        _ position: Int64, next: Offset?
+    ) throws(IOError) -> OffsetPosition? {
+        guard opening.isRepairable, TailRecovery.action(for: facts) == .reportDamage else { return nil }
+        let survey = try SegmentSurvey(
+            PacedReader(file), offsets: segment.baseOffset..<(next ?? syncedEndOffset),
+            byteCount: try file.byteCount())
+        guard let found = try survey.findBatch(after: position, from: log.logEndOffset) else { return nil }
+        segment.health.faults.append(
+            SegmentFault(
+                positions: position..<found.position, offsets: log.logEndOffset..<found.offset, reason: reason))
+        segment.byteCount = found.position
+        return found
     }
 
     private func facts(
@@ -316,34 +383,38 @@ struct LogRecovery {
         return TailRecovery.Facts(end: end, reach: reach, isBelowRecoveryPoint: isBelow || isJournaled)
     }
 
-    private mutating func noteEpoch(_ header: RecordBatchHeader) {
-        guard header.partitionLeaderEpoch > (scannedEpochs.last?.0 ?? .none) else { return }
-        scannedEpochs.append((header.partitionLeaderEpoch, header.baseOffset))
-    }
-
     private mutating func finishScan(
         of segment: LogSegment, _ file: any File, _ facts: TailRecovery.Facts, _ reason: String,
-        _ position: Int64,
-        _ recoveryPoint: Offset, fileByteCount: Int64
+        _ position: Int64, next: Offset?, fileByteCount: Int64
     ) throws -> Bool {
         guard let action = TailRecovery.action(for: facts) else {
             invariantFailed("no row of the table for \(facts)")
         }
         switch action {
         case .accept:
+            segment.health.mayEndEarly = facts.reach == .compacted
             if position < fileByteCount { try file.truncate(to: position) }
         case .cut:
+            // An unreadable page is no torn write, and the records behind it may have been acknowledged.
+            if opening.doubtedSegments.contains(segment.baseOffset) {
+                _ = try file.loadIntoCache(position..<fileByteCount)
+            }
             try cut(segment, file, facts, reason, position, fileByteCount: fileByteCount)
         case .reportDamage:
-            reportDamage(segment, reason, position, recoveryPoint)
-            if facts.end != .endOfFile {
-                segment.noteDamage(at: position, reason: reason, byteCount: fileByteCount)
+            let fault = SegmentFault(
+                positions: position..<fileByteCount, offsets: log.logEndOffset..<(next ?? syncedEndOffset),
+                reason: reason)
+            // Without an inventory the recovery point may be what is wrong, so the log is just shorter.
+            if facts.end == .endOfFile, facts.reach == .last, audit.inventory == nil {
+                report([fault], of: segment)
+                break
             }
-            // A last segment that merely ends early has no damaged offset: the log is just shorter.
-            if facts.end != .endOfFile || facts.reach != .last {
-                segment.firstDamagedOffset = log.logEndOffset
-            }
+            segment.health.faults.append(fault)
+            segment.byteCount = fileByteCount
+            endsInDamage = facts.reach == .last
         }
+        // The new time index may lack the largest timestamp.
+        if !segment.health.faults.isEmpty { segment.health.digests = nil }
         if facts.reach == .last {
             log.syncs.add(file)
         } else {
@@ -369,17 +440,16 @@ struct LogRecovery {
         try file.truncate(to: position)
     }
 
-    private mutating func reportDamage(
-        _ segment: LogSegment, _ reason: String, _ position: Int64, _ recoveryPoint: Offset
-    ) {
-        let damage = LogDamage(path: segment.filePath, position: position, reason: reason)
-        log.damage.append(damage)
-        logger.log(
-            .error, "synced records are damaged or missing",
-            [
-                LogField("path", damage.path), LogField("position", position), LogField("reason", reason),
-                LogField("firstOffset", log.logEndOffset), LogField("recoveryPoint", recoveryPoint),
-            ])
+    private mutating func reportDamage() {
+        for segment in log.segments.all { report(segment.health.faults, of: segment) }
+    }
+
+    private mutating func report(_ faults: [SegmentFault], of segment: LogSegment) {
+        if faults.isEmpty { return }
+        place.directory.ledger.noteFound(segment.filePath, faults)
+        log.damage += faults.map {
+            LogDamage(path: segment.filePath, position: $0.positions.lowerBound, reason: $0.reason)
+        }
     }
 
     /// Removes segments, newest first, with a sync after each, so that a crash leaves no gap in the log.
@@ -399,7 +469,7 @@ struct LogRecovery {
     /// Makes the last segment the active one. If it is damaged, seals it and adds a new active segment.
     private mutating func finishActiveSegment(_ recoveryPoint: Offset) throws {
         let last = log.segments.active
-        if last.damage != nil {
+        if endsInDamage {
             log.logEndOffset = max(log.logEndOffset, recoveryPoint, opening.journaledEndOffset)
             try last.sealDamaged()
             try addSegment(at: log.logEndOffset)
@@ -420,44 +490,6 @@ struct LogRecovery {
         log.syncs.names = names
     }
 
-    private mutating func recoverLeaderEpochs() throws {
-        let path = LogLayout.path(place.path, LogLayout.leaderEpochCheckpoint)
-        var needsRebuild = true
-        do throws(StateFileError) {
-            let stored = try LeaderEpochCache.read(path, fileSystem)
-            log.leaderEpochs = stored ?? LeaderEpochCache()
-            needsRebuild = stored?.entries.isEmpty == true && log.logEndOffset > log.logStartOffset
-        } catch {
-            if case .io = error { throw error }
-            logger.log(.warn, "leader epochs unreadable, rebuilt from the log", [LogField("reason", error)])
-        }
-        if needsRebuild { scannedEpochs = try epochsOfAllBatches() }
-        // After a clean shutdown no records are lost, so keep an epoch that starts at the log end offset and
-        // has no records yet.
-        let isCut = log.leaderEpochs.truncateFromEnd(
-            opening.wasShutDownCleanly ? log.logEndOffset + 1 : log.logEndOffset)
-        for (epoch, offset) in scannedEpochs where epoch > log.leaderEpochs.latest?.epoch ?? .none {
-            log.leaderEpochs.assign(epoch, offset)
-        }
-        log.leaderEpochs.truncateFromStart(log.logStartOffset)
-        // If epochs were removed, write the file now: their offsets will be reused, so a later recovery must
-        // not find them. Other changes can be derived from the log again and wait for the next checkpoint.
-        if isCut { try log.leaderEpochs.write(to: path, fileSystem) }
-    }
-
-    private func epochsOfAllBatches() throws -> [(LeaderEpoch, Offset)] {
-        var epochs: [(LeaderEpoch, Offset)] = []
-        for segment in log.segments.all {
-            var scanner = BatchScanner(
-                file: try segment.file(), from: 0, to: segment.readableByteCount, buffer: context.buffer)
-            while let header = try scanner.next() {
-                guard header.partitionLeaderEpoch > (epochs.last?.0 ?? .none) else { continue }
-                epochs.append((header.partitionLeaderEpoch, header.baseOffset))
-            }
-        }
-        return epochs
-    }
-
     private mutating func recoverProducers() throws {
         var removed = false
         var hasSnapshots = false
@@ -474,11 +506,13 @@ struct LogRecovery {
         // Sync the removal: these offsets will be reused, so a crash must not bring the old snapshots back.
         if removed { try names().sync() }
         let builder = ProducerStateBuilder(
-            place: place, context: context, configuration: opening.configuration, logger: logger)
+            place: place, context: context, configuration: opening.configuration, logger: logger,
+            verifies: opening.isRepairable)
         let built = try builder.build(
             segments: log.segments, logStartOffset: log.logStartOffset, endOffset: log.logEndOffset,
             rebuildFrom: scannedFrom, mayHaveSnapshots: hasSnapshots)
         log.producers = built.producers
+        log.leftovers.doubt(from: built.doubtfulOffset)
         log.snapshotOffset = built.snapshotOffset
     }
 }

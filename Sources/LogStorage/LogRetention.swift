@@ -12,7 +12,7 @@ enum LogRetention {
         let byteCount: Int64
         /// The segment's largest record timestamp. If its records have none, the time when its file was last
         /// written.
-        let newestMilliseconds: Int64
+        var newestMilliseconds: Int64
     }
 
     /// - Parameters:
@@ -60,7 +60,11 @@ extension PartitionLog {
     public func deleteOldSegments(atMost limit: Int = .max) throws(LogError) -> Int {
         finishFileWork()
         let count = min(limit, try countOldSegments())
-        if count > 0 { try deletePrefix(count) }
+        guard count > 0 else { return 0 }
+        // Without this record the segments would count as lost. On a full disk they go all the same.
+        try? writeLogStart(max(segments[count].baseOffset, logStartOffset, notedLogStartOffset))
+        try directory.checkOnline()
+        try deletePrefix(count)
         return count
     }
 
@@ -87,10 +91,26 @@ extension PartitionLog {
             if isPeriodic, count < known.count {
                 warnOfFuture(known[count], written: sealed[count].createdMilliseconds, now)
             }
-            return count
+            return verifiedCount(of: known, upTo: count, now: now)
         } catch {
-            throw directory.writeFailed(error)
+            throw suspect(directory.writeFailed(error))
         }
+    }
+
+    /// How many of the first `count` segments may go without trusting an unverified timestamp. Asks for a
+    /// check of the others, which a later retention check then deletes.
+    private func verifiedCount(of known: [LogRetention.Segment], upTo count: Int, now: Timestamp) -> Int {
+        let unverified = (0..<count).filter {
+            segments[$0].health.digests == nil && segments[$0].health.faults.isEmpty
+        }
+        if unverified.isEmpty || place.onSuspicion == nil { return count }
+        var known = known
+        for index in unverified { known[index].newestMilliseconds = .max }
+        let verified = LogRetention.deletableCount(
+            known, activeByteCount: segments.active.byteCount, logStartOffset: logStartOffset,
+            highWatermark: highWatermark, now: now, configuration: configuration)
+        for index in unverified where index >= verified { segments[index].suspect() }
+        return verified
     }
 
     /// Logs a warning if a segment's file is older than `retention.ms` but the segment has a record timestamp
@@ -113,6 +133,8 @@ extension PartitionLog {
     }
 
     func newestMilliseconds(of segment: LogSegment) throws -> Int64 {
+        // The newest record may be among the damaged ones.
+        if !segment.health.faults.isEmpty, segment.health.digests == nil { return segment.createdMilliseconds }
         if let largest = try segment.largestTimestamp(), largest.timestamp.rawValue >= 0 {
             return largest.timestamp.rawValue
         }

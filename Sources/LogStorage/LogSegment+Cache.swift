@@ -63,18 +63,23 @@ extension LogSegment {
     /// The offset index, for a search near `offset` without page faults that read the disk.
     func offsetIndex(near offset: Offset, _ access: DiskAccess) throws(LogError) -> OffsetIndex {
         let index = try offsetIndex()
-        if access.isBlocking || cache.isRecent(offset, access) || cache.trusts(.offsetIndex, access) {
-            return index
+        if !access.isBlocking {
+            if cache.isRecent(offset, access) { return index }
+            if !cache.trusts(.offsetIndex, access) {
+                try require(.offsetIndex, isCached: index.isCached, index.path, index.byteCount, access)
+            }
         }
-        try require(.offsetIndex, isCached: index.isCached, index.path, index.byteCount, access)
+        try verify(index, .offsetIndex)
         return index
     }
 
     /// The time index, for a search without page faults that read the disk.
     func timeIndex(_ access: DiskAccess) throws(LogError) -> TimeIndex {
         let index = try timeIndex()
-        if access.isBlocking || cache.trusts(.timeIndex, access) { return index }
-        try require(.timeIndex, isCached: index.isCached, index.path, index.byteCount, access)
+        if !access.isBlocking && !cache.trusts(.timeIndex, access) {
+            try require(.timeIndex, isCached: index.isCached, index.path, index.byteCount, access)
+        }
+        try verify(index, .timeIndex)
         return index
     }
 

@@ -1,44 +1,57 @@
 internal import RecordFormat
 internal import SystemIO
 
-// Checks of batch offsets before a read. The broker sends batches with sendfile and leaves the checksum to
-// the receiver, but the checksum does not cover the base offset. A damaged base offset would look like a gap
-// left by compaction: a consumer would skip records, and a follower would copy the damage. So the broker
-// checks the headers of batches that come from the disk before it sends them.
+// The check of batches before a read. Few clients verify checksums, and no checksum covers the base offset or
+// the leader epoch. So the broker verifies all batches that may come from the disk before it sends them.
+// Batches that it has just written leave by sendfile without being read.
 extension LogSegment {
-    /// Marks all current batches for an offset check on their next read, because they may now come from the
-    /// disk instead of the page cache.
-    func distrustOffsets() { uncheckedBytes = 0..<byteCount }
+    /// Marks the batches from `position` on for a check on their next read, because they may now come from
+    /// the disk. The range has no end, because the kernel reads ahead.
+    func distrustOffsets(from position: Int64 = 0) {
+        let start = uncheckedBytes.isEmpty ? position : min(position, uncheckedBytes.lowerBound)
+        uncheckedBytes = min(start, byteCount)..<byteCount
+    }
 
-    /// Checks that the batch headers are valid and their offsets ascend. The check starts before the batch
-    /// that holds `offset` and ends at the file position `limit`.
+    /// Verifies checksums and the order of offsets. The check starts before the batch that holds `offset` and
+    /// ends at the file position `limit`.
     ///
     /// - Parameters:
     ///   - limit: a batch boundary.
     ///   - end: the position and offset at which the segment's written batches end.
-    /// - Returns: the first fault before `limit`.
+    ///   - epochs: if given, leader epochs and the end of the segment are checked too. Only a `SegmentCheck`
+    ///     can tell whether a fault in those is damage.
+    /// - Returns: the first fault before `limit`, or that at the end of the segment.
     func findFault(
-        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), buffer: IOBuffer,
-        _ access: DiskAccess
+        from offset: Offset, upTo limit: Int64, end: (position: Int64, offset: Offset), epochs: EpochCheck?,
+        buffer: IOBuffer, _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
         let start = try offsetIndex(near: offset, access).floor(offset: offset - 1)?.position ?? 0
-        let limit = min(limit, uncheckedBytes.upperBound)
+        let limit = access.verifiesAll ? limit : min(limit, uncheckedBytes.upperBound)
         var scanner = try scanner(from: start, to: end.position, buffer: buffer, access)
+        scanner.windowLimit = limit
         var order = OffsetOrder(from: baseOffset, to: end.offset)
         while scanner.position < limit || (scanner.position == limit && order.needsNextBatch) {
             let position = scanner.position
-            let fault: OffsetOrder.Fault?
+            var fault: OffsetOrder.Fault?
             do {
-                guard let header = try scanner.next() else { break }
+                guard let header = try scanner.next(verifying: position < limit) else { break }
                 fault = order.checkBatch(header, at: position)
+                if fault == nil, !health.hasForeignEpochs, epochs?.accepts(header) == false {
+                    fault = .init(position: position, reason: "leader epoch \(header.partitionLeaderEpoch)")
+                }
             } catch {
                 guard case .corrupt(_, _, let reason) = error else { throw error }
                 fault = OffsetOrder.Fault(position: position, reason: reason)
             }
             if let fault { return fault.position < limit ? fault : nil }
         }
+        if epochs != nil, isSealed, limit == end.position, order.expectedOffset < end.offset,
+            !health.mayEndEarly, health.faults.isEmpty
+        {
+            return OffsetOrder.Fault(position: limit, reason: "the file ends before offset \(end.offset)")
+        }
         if start <= uncheckedBytes.lowerBound, limit > uncheckedBytes.lowerBound {
-            uncheckedBytes = limit..<uncheckedBytes.upperBound
+            uncheckedBytes = min(limit, uncheckedBytes.upperBound)..<uncheckedBytes.upperBound
         }
         return nil
     }

@@ -50,6 +50,7 @@ extension LogSegment {
         openedTransactionIndex = try TransactionIndex.create(
             at: .log(place, .transactionIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
         byteCount = 0
+        health.digests = IndexDigests()
         firstTimestamp = nil
     }
 
@@ -94,10 +95,11 @@ extension LogSegment {
         guard let start = try scanStart(offsetCount == 0 ? nil : offsets.entry(offsetCount - 1)) else {
             return nil
         }
-        offsets.keepFirst(offsetCount)
-        times.keepFirst(try soundPrefix(of: times, below: min(recoveryPoint, start.offset)))
         openedOffsetIndex = offsets
         openedTimeIndex = times
+        try restartDigests()
+        offsets.keepFirst(offsetCount)
+        times.keepFirst(try soundPrefix(of: times, below: min(recoveryPoint, start.offset)))
         try transactionIndex.keepFirst(try soundTransactionPrefix(below: start.offset))
         byteCount = start.position
         byteCountSinceIndexEntry = 0
@@ -188,17 +190,6 @@ extension LogSegment {
         }
         return order.expectedOffset
     }
-
-    /// Marks the segment as unreadable from `position` on. The file is left unchanged.
-    func noteDamage(at position: Int64, reason: String, byteCount: Int64) {
-        damage = LogDamage(path: filePath, position: position, reason: reason)
-        self.byteCount = byteCount
-    }
-
-    /// The number of readable bytes: the segment's size or, if it is damaged, the position of the damage.
-    var readableByteCount: Int64 { readableByteCount(byteCount) }
-
-    func readableByteCount(_ byteCount: Int64) -> Int64 { min(damage?.position ?? byteCount, byteCount) }
 
     /// Opens the transaction index for appending, even in a sealed segment, so that recovery can add missing
     /// entries. The caller must seal it again.

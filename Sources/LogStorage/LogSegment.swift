@@ -23,12 +23,8 @@ final class LogSegment {
     var openedTransactionIndex: TransactionIndex?
     /// Whether the offset index is being rebuilt and still has its temporary name.
     private(set) var hasProvisionalIndex = false
-    /// The damage that recovery found in this segment, if any. Bytes after it are kept but cannot be read.
-    var damage: LogDamage?
-    /// The first offset that recovery found unreadable or missing. All later offsets of this segment are lost
-    /// too.
-    var firstDamagedOffset: Offset?
-    /// The byte range whose batch offsets must be checked before a read returns them; see `findFault`.
+    var health = SegmentHealth()
+    /// The bytes that must be verified before a read returns them; see `findFault`.
     var uncheckedBytes: Range<Int64> = 0..<0
     /// What is known to be in memory, for reads that must not wait for the disk.
     var cache = SegmentCache()
@@ -77,6 +73,7 @@ final class LogSegment {
             allocatedByteCount: isRecycled ? try file.byteCount() : 0, isSealed: false,
             createdMilliseconds: now.rawValue, jitterMilliseconds: jitter)
         segment.openedFile = file
+        segment.health.digests = IndexDigests()
         try segment.createIndexes(configuration)
         segment.openedTransactionIndex = try TransactionIndex.create(
             at: .log(place, .transactionIndex, baseOffset), baseOffset: baseOffset, place.fileSystem)
@@ -100,6 +97,7 @@ final class LogSegment {
             baseOffset: baseOffset, place: place, byteCount: 0, isSealed: false,
             createdMilliseconds: now.rawValue)
         segment.openedFile = try place.fileSystem.open(segment.filePath, .readWrite)
+        segment.health.digests = IndexDigests()
         segment.openedOffsetIndex = offsets
         segment.openedTimeIndex = times
         return segment
@@ -123,7 +121,7 @@ final class LogSegment {
 
     /// Walks the headers of the batches between two positions.
     func scanner(from start: Int64, to end: Int64, buffer: IOBuffer) throws(LogError) -> BatchScanner {
-        BatchScanner(file: try fileForReading(), from: start, to: end, buffer: buffer)
+        BatchScanner(file: try fileForReading(), from: start, to: end, buffer: buffer, skipping: health.faults)
     }
 
     func offsetIndex() throws(LogError) -> OffsetIndex {
@@ -171,15 +169,14 @@ final class LogSegment {
             guard error.errno == .noSuchFile else { throw LogError(reading: error) }
         }
         try beforeRebuild()
-        if let defect {
-            place.directory.logger.log(
-                .warn, "index damaged, rebuilt", [LogField("path", filePath), LogField("reason", defect)])
-        }
         try remakeIndexes()
+        // The indexes of a damaged segment only follow its file.
+        guard !health.isDamaged else { return }
+        place.directory.ledger.noteRepaired(filePath, "index damaged, rebuilt: \(defect ?? "it is missing")")
     }
 
     /// Rebuilds the indexes of a sealed segment, with the default `index.interval.bytes`.
-    private func remakeIndexes() throws(LogError) {
+    func remakeIndexes() throws(LogError) {
         let configuration = LogConfiguration()
         let end = byteCount
         let knownBefore = knownLargestTimestamp
@@ -189,11 +186,17 @@ final class LogSegment {
             byteCount = 0
             defer { byteCount = end }
             let buffer = IOBuffer(byteCount: ScanContext.bufferByteCount)
-            var scanner = BatchScanner(file: try file(), from: 0, to: readableByteCount(end), buffer: buffer)
-            while let header = try scanner.next() {
+            var scanner = try scanner(from: 0, to: end, buffer: buffer)
+            while true {
+                byteCount = scanner.position
+                guard let header = try scanner.next(verifying: true) else { break }
                 noteBatch(header, indexInterval: configuration.indexIntervalByteCount)
             }
             if let largest = knownLargestTimestamp { try openedTimeIndex?.appendLast(largest) }
+            if !health.faults.isEmpty, health.digests != nil { knownLargestTimestamp = knownBefore }
+            health.digests?.offsets = IndexDigest()
+            health.digests?.times = IndexDigest()
+            extendDigests()
             try openedOffsetIndex?.seal()
             try openedTimeIndex?.seal()
             try publishIndexes()
@@ -225,6 +228,7 @@ final class LogSegment {
             try names.sync()
         }
         hasProvisionalIndex = isProvisional
+        health.revision += 1
         openedOffsetIndex = try OffsetIndex.create(
             at: isProvisional ? .provisional(place, baseOffset) : .log(place, .offsetIndex, baseOffset),
             baseOffset: baseOffset,
@@ -371,6 +375,8 @@ final class LogSegment {
         if let largest = knownLargestTimestamp, openedTimeIndex?.isSealed == false {
             try openedTimeIndex?.appendLast(largest)
         }
+        extendDigests()
+        health.revision += 1
         try openedOffsetIndex?.seal(deferring: syncs)
         try openedTimeIndex?.seal(deferring: syncs)
         try transactionIndex.seal(deferring: syncs)
@@ -395,14 +401,16 @@ final class LogSegment {
     /// it active. The caller must sync the file.
     func truncate(to offset: Offset, position: Int64, configuration: LogConfiguration) throws {
         if isSealed { try openForAppend(configuration: configuration) }
+        try restartDigests()
         openedOffsetIndex?.truncate(removingFrom: offset)
         openedOffsetIndex?.truncate(removingFromPosition: position)
         openedTimeIndex?.truncate(removingFrom: offset)
         try transactionIndex.truncate(to: offset)
         let file = try self.file()
         try file.truncate(to: position)
-        damage = nil
-        firstDamagedOffset = nil
+        health.faults.removeAll { $0.positions.lowerBound >= position }
+        health.mayEndEarly = false
+        extendDigests()
         uncheckedBytes = uncheckedBytes.clamped(to: 0..<position)
         byteCount = position
         allocatedByteCount = position
@@ -422,6 +430,7 @@ final class LogSegment {
     /// Closes the segment's files and mappings; they are reopened on demand.
     func releaseFiles() {
         if !releaseFile() { mayBeHeld = true }
+        health.verifiedIndexes = 0
         openedOffsetIndex = nil
         openedTimeIndex = nil
         openedTransactionIndex = nil
@@ -430,8 +439,8 @@ final class LogSegment {
     /// Closes the files of a sealed segment that was not read since the last call, so that a log with
     /// thousands of segments keeps only those in use open.
     func releaseUnused() {
-        if isSealed, !wasRead {
-            releaseFiles()
+        if !wasRead {
+            if isSealed { releaseFiles() }
             distrustOffsets()
         }
         wasRead = false

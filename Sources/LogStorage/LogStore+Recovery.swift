@@ -50,7 +50,9 @@ extension LogStore {
         newID: () -> UniqueID, run: ([@Sendable () -> Void]) -> Void,
         _ recover: @escaping @Sendable (FoundLog, ScanContext) -> RecoveredPartition?
     ) -> [RecoveredPartition] {
-        let found = onlineDirectories.flatMap { logsIn($0) }
+        var named: Set<TopicPartition> = []
+        var found = onlineDirectories.flatMap { logsIn($0, &named) }
+        found += lostLogs(beside: found, named)
         let progress = RecoveryProgress(total: found.count, logger)
         var recovered: [RecoveredPartition] = []
         var start = 0
@@ -114,7 +116,27 @@ extension LogStore {
         return logs.filter { !$0.needsSync } + work.results
     }
 
-    private func logsIn(_ opened: OpenedDirectory) -> [FoundLog] {
+    /// The logs that an inventory lists, and of which no log directory has a trace. Forgets those that were
+    /// deleted, set aside or moved just before a crash.
+    private func lostLogs(beside found: [FoundLog], _ named: Set<TopicPartition>) -> [FoundLog] {
+        let paths = Set(found.map(\.path))
+        var lost: [FoundLog] = []
+        for opened in onlineDirectories {
+            for partition in opened.checkpoints.partitionsWithSegments {
+                let path = LogLayout.path(opened.directory.path, LogLayout.directoryName(partition))
+                guard !paths.contains(path), opened.mayBeMarkedClean else { continue }
+                if named.contains(partition) {
+                    opened.checkpoints.remove(partition)
+                } else {
+                    lost.append(FoundLog(partition: partition, path: path, opened: opened, isLost: true))
+                }
+            }
+        }
+        return lost.sorted { $0.path < $1.path }
+    }
+
+    /// - Parameter named: receives the partitions of all folders, with a suffix or without.
+    private func logsIn(_ opened: OpenedDirectory, _ named: inout Set<TopicPartition>) -> [FoundLog] {
         let directory = opened.directory
         let entries: [DirectoryEntry]
         do {
@@ -133,6 +155,7 @@ extension LogStore {
                 return nil
             }
             let path = LogLayout.path(directory.path, entry.name)
+            named.insert(name.partition)
             if name.suffix == .delete { removeDirectory(path, of: directory) }
             guard name.suffix == nil else { return nil }
             return FoundLog(partition: name.partition, path: path, opened: opened)
@@ -142,6 +165,8 @@ extension LogStore {
     private func recover(
         _ found: FoundLog, _ settings: LogConfiguration, _ context: ScanContext
     ) -> RecoveredPartition? {
+        // Only the cluster's metadata can say whether a lost log is still wanted.
+        if found.isLost { return nil }
         do {
             return try readLog(found, settings, context)
         } catch {
@@ -193,6 +218,8 @@ extension LogStore {
             recoveryPoint: known.recoveryPoint, logStartOffset: known.logStartOffset,
             cleanerOffset: known.firstDirtyOffset, wasShutDownCleanly: found.opened.wasShutDownCleanly)
         opening.journaledEndOffset = found.opened.takeJournaledEndOffset(of: found.partition) ?? .zero
+        opening.isRepairable = found.partition.isRepairable
+        if opening.isRepairable { opening.inventory = known.inventory }
         return try PartitionLog.recoverUnsynced(opening, in: found.opened.directory, context)
     }
 }

@@ -156,7 +156,7 @@ public final class LogStore: Sendable {
                 throw .duplicateDirectory(path)
             }
             let opener = DirectoryOpener(
-                path: path, configuration: configuration, fileSystem: fileSystem, logger: logger,
+                path: path, configuration: configuration, fileSystem: fileSystem, timeSource: timeSource, logger: logger,
                 run: run ?? { jobs in for job in jobs { job() } })
             do throws(DirectoryOpener.Failure) {
                 let next = try opener.open(clusterID: &clusterID, newID: newID)
@@ -239,6 +239,9 @@ public final class LogStore: Sendable {
 
     func writeBrokerEpoch(_ epoch: Int64, in directory: LogDirectory) {
         let path = LogLayout.path(directory.path, LogLayout.brokerEpochFile)
+        // If this fails on a full disk, the next start after a crash adopts the logs.
+        try? opened(directory)?.checkpoints.writeBrokerEpoch(epoch)
+        guard directory.failure == nil else { return }
         do {
             try BrokerEpochFile.write(epoch, to: path, directory.fileSystem)
         } catch {
@@ -264,7 +267,7 @@ public final class LogStore: Sendable {
     public func markCleanShutdown(brokerEpoch: Int64 = -1) {
         for opened in directories where opened.mayBeMarkedClean {
             do {
-                try opened.checkpoints.write()
+                try opened.checkpoints.close(markerEpoch: brokerEpoch)
                 try CleanShutdownMarker(brokerEpoch: brokerEpoch).write(
                     to: LogLayout.path(opened.directory.path, LogLayout.cleanShutdownMarker),
                     opened.directory.fileSystem)
@@ -275,136 +278,5 @@ public final class LogStore: Sendable {
             }
         }
         for opened in directories { opened.unlock() }
-    }
-}
-
-/// Opens one log directory.
-private struct DirectoryOpener {
-    enum Failure: Error {
-        case refused(LogStoreError)
-        case disk(String)
-    }
-
-    let path: String
-    let configuration: LogStoreConfiguration
-    let fileSystem: any FileSystem
-    let logger: Logger
-    let run: ([@Sendable () -> Void]) -> Void
-
-    func open(clusterID: inout String?, newID: () -> UniqueID) throws(Failure) -> OpenedDirectory {
-        try checkContents()
-        let lock = try takeLock()
-        let properties = try ownerProperties(clusterID: &clusterID, newID: newID)
-        do {
-            let marker = LogLayout.path(path, LogLayout.cleanShutdownMarker)
-            let cleanShutdown = try readMarker(marker)
-            let directory = LogDirectory(
-                path: path, fileSystem: fileSystem, logger: logger,
-                reserveByteCount: configuration.reserveByteCount,
-                recycleByteCount: configuration.recycleByteCount)
-            directory.recycledFiles.removeLeftovers()
-            let journaledEnds = try JournalReplay(directory: directory)
-                .run(wasShutDownCleanly: cleanShutdown != nil, run)
-            // Remove the marker before any append, so that a later crash is not taken for a clean shutdown.
-            try CleanShutdownMarker.remove(marker, fileSystem)
-            directory.watch()
-            return OpenedDirectory(
-                directory: directory, checkpoints: try DirectoryCheckpoints(directory: directory),
-                properties: properties, cleanShutdown: cleanShutdown,
-                lastBrokerEpoch: try BrokerEpochFile.read(
-                    LogLayout.path(path, LogLayout.brokerEpochFile), fileSystem),
-                journaledEnds: journaledEnds, lock: lock)
-        } catch let error as IOError where error.meansNoRoom {
-            throw .disk("\(error); free some space, but keep any dmq-journal files, which hold records")
-        } catch {
-            throw .disk("\(error)")
-        }
-    }
-
-    /// Rejects a directory with unrelated content: its folders could be mistaken for stray logs and renamed.
-    private func checkContents() throws(Failure) {
-        let names: [String]
-        do throws(IOError) {
-            guard try fileSystem.attributes(of: path) != nil else { return }
-            names = try fileSystem.contents(ofDirectory: path).map(\.name)
-        } catch {
-            throw .disk("\(error)")
-        }
-        if names.contains(LogLayout.metaProperties) { return }
-        // Ignore hidden files such as `.lock`, and the `meta.properties.tmp` of an interrupted first startup.
-        let harmless = ["lost+found", LogLayout.metaProperties + LogLayout.temporarySuffix]
-        let others = names.filter { !$0.hasPrefix(".") && !harmless.contains($0) }
-        if let example = others.min() { throw .refused(.unrelatedFiles(path: path, example: example)) }
-    }
-
-    private func readMarker(_ path: String) throws(StateFileError) -> CleanShutdownMarker? {
-        do throws(StateFileError) {
-            return try CleanShutdownMarker.read(path, fileSystem)
-        } catch {
-            if case .io = error { throw error }
-            return nil
-        }
-    }
-
-    private func takeLock() throws(Failure) -> any DirectoryLock {
-        do throws(IOError) {
-            try createDurably(path)
-            return try fileSystem.lock(LogLayout.path(path, LogLayout.lockFile))
-        } catch {
-            if error.errno == .busy { throw .refused(.locked(path: path, reason: "\(error)")) }
-            throw .disk("\(error)")
-        }
-    }
-
-    /// Creates a directory and its missing parents, and syncs them so that they survive a power failure.
-    private func createDurably(_ path: String) throws(IOError) {
-        guard try fileSystem.attributes(of: path) == nil else { return }
-        let parent = LogLayout.parent(of: path)
-        if parent != path { try createDurably(parent) }
-        try fileSystem.createDirectory(path)
-        try fileSystem.syncDirectory(parent)
-    }
-
-    /// Reads `meta.properties`, or writes it for a new directory.
-    private func ownerProperties(
-        clusterID: inout String?, newID: () -> UniqueID
-    ) throws(Failure) -> MetaProperties {
-        let file = LogLayout.path(path, LogLayout.metaProperties)
-        let found = try attempt { () throws(StateFileError) in try MetaProperties.read(file, fileSystem) }
-        let given = configuration.directoryIDs[path]
-        guard var properties = found else {
-            let cluster = clusterID ?? configuration.newClusterID ?? newID().description
-            clusterID = cluster
-            let made = MetaProperties(
-                clusterID: cluster, nodeID: configuration.nodeID, directoryID: given ?? DirectoryID(newID()))
-            try attempt { () throws(StateFileError) in try made.write(to: file, fileSystem) }
-            return made
-        }
-        guard properties.nodeID == configuration.nodeID else {
-            throw .refused(.wrongNode(path: path, found: properties.nodeID, expected: configuration.nodeID))
-        }
-        if let clusterID, clusterID != properties.clusterID {
-            throw .refused(.wrongCluster(path: path, found: properties.clusterID, expected: clusterID))
-        }
-        clusterID = properties.clusterID
-        if let given, let found = properties.directoryID, found != given {
-            throw .refused(.wrongDirectoryID(path: path, found: found, expected: given))
-        }
-        if properties.directoryID == nil {
-            properties.setDirectoryID(given ?? DirectoryID(newID()))
-            try attempt { () throws(StateFileError) in try properties.write(to: file, fileSystem) }
-        }
-        return properties
-    }
-
-    /// Runs `body` and classifies its error: an I/O error skips the directory, a malformed file stops
-    /// startup.
-    private func attempt<Result>(_ body: () throws(StateFileError) -> Result) throws(Failure) -> Result {
-        do throws(StateFileError) {
-            return try body()
-        } catch {
-            if case .io(let cause) = error { throw .disk("\(cause)") }
-            throw .refused(.malformed(error))
-        }
     }
 }

@@ -112,14 +112,15 @@ struct MappedIndex {
     /// Opens the file and keeps it open until `seal` or `letGoOfFile`. Call this before sealing, so that
     /// sealing cannot fail halfway because file descriptors have run out. Nothing has changed if this throws.
     mutating func holdFile() throws(IOError) {
-        if heldFile == nil, !isSealed { heldFile = try fileSystem.open(path, .readWrite) }
+        if heldFile == nil, !isSealed { heldFile = try fileToChange() }
     }
 
     mutating func letGoOfFile() { heldFile = nil }
 
     private func fileToChange() throws(IOError) -> any File {
         if let heldFile { return heldFile }
-        return try fileSystem.open(path, .readWrite)
+        // A lost index is no reason to take the disk offline: its digest shows that it must be rebuilt.
+        return try fileSystem.open(path, .createOrOpen)
     }
 
     private mutating func mapEntries(

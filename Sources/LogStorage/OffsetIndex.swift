@@ -131,9 +131,13 @@ public final class OffsetIndex {
     public func entry(_ index: Int) -> OffsetPosition {
         invariant(index >= 0 && index < entryCount, "entry \(index) of \(entryCount) in \(path)")
         let mapping = core.mapping
-        let bytes = mapping.bytes
-        let start = index * Self.entryByteCount
-        return OffsetPosition(
+        return Self.entry(mapping.bytes, index * Self.entryByteCount, baseOffset)
+    }
+
+    /// Parses the entry at the position `start`.
+    @inline(__always)
+    static func entry(_ bytes: borrowing RawSpan, _ start: Int, _ baseOffset: Offset) -> OffsetPosition {
+        OffsetPosition(
             offset: baseOffset + Int64(Self.relativeOffset(bytes, start)),
             position: Int64(Self.position(bytes, start)))
     }
@@ -261,5 +265,11 @@ public final class OffsetIndex {
             previous = entry
         }
         return nil
+    }
+}
+
+extension OffsetIndex: DigestibleIndex {
+    func extending(_ digest: IndexDigest, upTo limit: Int) -> IndexDigest {
+        core.extending(digest, upTo: limit)
     }
 }

@@ -361,6 +361,7 @@ extension PartitionLog {
         _ header: RecordBatchHeader, of batches: BufferSlice, _ origin: AppendOrigin, _ options: AppendOptions
     ) throws(LogError) -> LogAppendResult? {
         guard header.hasProducerID else { return nil }
+        try checkProducersAreKnown()
         do {
             if header.attributes.isControl {
                 if let marker = TransactionMarker(inBatch: batches.bytes, header: header) {

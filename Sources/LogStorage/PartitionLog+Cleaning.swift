@@ -52,7 +52,8 @@ extension PartitionLog {
         // last batch, so that state must not include batches that the truncation removes.
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
-            cleaning.uncleanableReason == nil, copyInProgress == nil, !isLeavingLane, !hasFileWork
+            cleaning.uncleanableReason == nil, copyInProgress == nil, !isLeavingLane, !hasFileWork,
+            !integrity.isRepairing, integrity.leftovers == RepairLeftovers()
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0
@@ -63,7 +64,7 @@ extension PartitionLog {
             let segment = segments[index]
             var facts = Cleanability.Segment(
                 baseOffset: segment.baseOffset, nextBaseOffset: segments[index + 1].baseOffset,
-                byteCount: segment.byteCount, isDamaged: segment.damage != nil)
+                byteCount: segment.byteCount, isDamaged: segment.health.isDamaged || segment.health.isSuspect)
             if facts.nextBaseOffset > firstDirty {
                 do {
                     if asksNewest { facts.newestMilliseconds = try newestMilliseconds(of: segment) }
@@ -192,6 +193,7 @@ extension PartitionLog {
             baseOffset: base, place: place, byteCount: group.byteCount, isSealed: true,
             createdMilliseconds: group.sources.map(\.createdMilliseconds).max() ?? 0)
         segment.knownLargestTimestamp = group.largestTimestamp
+        segment.health.digests = group.digests
         segment.openedFile = try fileSystem.open(path(.log), .read)
         segment.openedOffsetIndex = try .openSealed(at: path(.offsetIndex), baseOffset: base, fileSystem)
         segment.openedTimeIndex = try .openSealed(at: path(.timeIndex), baseOffset: base, fileSystem)
@@ -207,7 +209,7 @@ extension PartitionLog {
         let (group, names) = (swap.group, swap.names)
         // The job removes the producer snapshots below the segment's end.
         cutCount += 1
-        if let snapshotOffset, snapshotOffset < group.nextBaseOffset { self.snapshotOffset = nil }
+        if let snapshotOffset, snapshotOffset < group.nextBaseOffset, !group.isRepair { self.snapshotOffset = nil }
         let purged = Locked(purgedEndOffset)
         let work = { @Sendable (place: LogPlace) in try SegmentSwap.commit(group, in: place, names, purged) }
         try startFileWork("compaction", work) { [self] error in
@@ -215,6 +217,7 @@ extension PartitionLog {
             // The directory of a deleted log is about to be renamed.
             guard error == nil, !isClosed else { return then(error) }
             if group.purgedEndOffset != nil { purgeCount += 1 }
+            swap.segment.health.mayEndEarly = segments[swap.range.upperBound - 1].health.mayEndEarly
             for source in segments.replace(swap.range, with: swap.segment) { source.releaseFiles() }
             readPositions.removeAll()
             complete(swap, then: then)
@@ -294,6 +297,7 @@ extension PartitionLog {
         guard cleaning.cancellation === plan.cancellation else { return }
         cleaning.cancellation = nil
         if case .cancelled = error { return }
+        if case .log(let cause) = error { suspect(cause) }
         if !error.isPassing { cleaning.uncleanableReason = "\(error)" }
         logger.log(
             error.isPassing ? .warn : .error,

@@ -68,7 +68,21 @@ extension LogPlace {
 extension LogRecovery {
     /// Reads the offset below which compaction may have removed tombstones and markers. If its file is
     /// missing or invalid, returns the offset up to which the log is compacted.
-    func readPurgedEndOffset() throws(StateFileError) -> Offset {
+    func readPurgedEndOffset() throws -> Offset {
+        let stored = try storedPurgedEndOffset()
+        guard let inventory = audit.inventory, !inventory.segments.isEmpty else { return stored }
+        // After a crash the file may be newer than the inventory.
+        let recorded = inventory.purgedEndOffset
+        let offset =
+            opening.wasShutDownCleanly ? recorded : max(stored, min(recorded, opening.recoveryPoint ?? .zero))
+        if offset != stored, entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) {
+            // If this fails, the inventory still has the offset.
+            try? place.write(purgedEndOffset: offset)
+        }
+        return offset
+    }
+
+    private func storedPurgedEndOffset() throws(StateFileError) -> Offset {
         let assumed = min(opening.cleanerOffset ?? .zero, log.logEndOffset)
         guard entries.contains(where: { $0.name == LogLayout.purgedOffsetFile }) else { return assumed }
         let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)

@@ -20,9 +20,14 @@ extension PartitionLog {
             throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
         let upperBound = upperBound(limit)
-        let slice = try slice(
-            from: offset, to: min(upperBound, cutTarget ?? upperBound), maximumByteCount: maximumByteCount,
-            passesEmptyBatch: limit != .logEnd, access)
+        let slice: LogSlice?
+        do {
+            slice = try self.slice(
+                from: offset, to: min(upperBound, cutTarget ?? upperBound),
+                maximumByteCount: maximumByteCount, passesEmptyBatch: limit != .logEnd, access)
+        } catch {
+            throw suspect(error)
+        }
         return LogReadResult(
             slice: slice, logStartOffset: limit == .logEnd ? logStartOffset : earliestOffset,
             highWatermark: highWatermark,
@@ -37,9 +42,9 @@ extension PartitionLog {
         }
     }
 
-    /// The position at which a segment's written, undamaged bytes end.
+    /// The position at which a segment's written bytes end.
     func writtenEnd(of segment: LogSegment) -> Int64 {
-        segment === segments.active ? commit.pendingPosition : segment.readableByteCount
+        segment === segments.active ? commit.pendingPosition : segment.byteCount
     }
 
     /// Finds the file range of the batches to return for a read from `offset` up to `upperBound`.
@@ -54,13 +59,15 @@ extension PartitionLog {
         while index < segments.count {
             let segment = segments[index]
             guard segment.baseOffset < upperBound else { return nil }
+            let hole = segment.health.faults.isEmpty ? nil : try nextFault(in: segment, from: offset)
             try segment.beginRead(access)
             if !access.isBlocking && index == segments.count - 1 {
                 segment.cache.noteEnd(position: commit.pendingPosition, offset: writtenEndOffset, access)
             }
-            let end = try endPosition(inSegment: index, upperBound: upperBound, access)
+            var end = try endPosition(inSegment: index, upperBound: upperBound, access)
+            if let hole { end = min(end, hole.positions.lowerBound) }
             if let start = try locate(offset, in: segment, endPosition: end, access) {
-                if passesEmptyBatch, end - start.position == Int64(RecordBatchHeader.byteCount),
+                if passesEmptyBatch, hole == nil, end - start.position == Int64(RecordBatchHeader.byteCount),
                     index + 1 < segments.count, segments[index + 1].baseOffset < upperBound
                 {
                     index += 1
@@ -74,13 +81,18 @@ extension PartitionLog {
             if let fault = try fault(inSegment: index, from: offset, upTo: end, access) {
                 throw fault.error(path: segment.filePath)
             }
-            if let damage = segment.damage {
-                throw .corrupt(path: damage.path, position: damage.position, reason: damage.reason)
-            }
+            if let hole { throw hole.error(path: segment.filePath) }
             // Compaction removed everything from `offset` to the end of this segment.
             index += 1
         }
         return nil
+    }
+
+    /// The known fault at which a read from `offset` has to end. Throws if the read would begin in it.
+    private func nextFault(in segment: LogSegment, from offset: Offset) throws(LogError) -> SegmentFault? {
+        let fault = segment.health.faults.first { $0.offsets.upperBound > offset }
+        guard let fault, fault.offsets.lowerBound <= max(offset, segment.baseOffset) else { return fault }
+        throw fault.error(path: segment.filePath)
     }
 
     /// The position in a segment at which a read up to `upperBound` must end.
@@ -149,10 +161,10 @@ extension PartitionLog {
         let (position, nextOffset) = try boundary(
             inSegment: index, from: start, notAbove: target, end: end, access)
         if position > target { try segment.requireRecords(start.position..<position, access) }
-        if segment.uncheckedBytes.overlaps(start.position..<position),
+        if access.verifiesAll || segment.uncheckedBytes.overlaps(start.position..<position),
             let fault = try fault(inSegment: index, from: offset, upTo: position, access)
         {
-            guard fault.position > start.position else { throw fault.error(path: segment.filePath) }
+            guard fault.position > start.position, fault.position < position else { throw fault.error(path: segment.filePath) }
             // Return the intact batches before the fault.
             return try slice(
                 ofSegment: index, from: offset, start, end: fault.position,
@@ -172,16 +184,16 @@ extension PartitionLog {
         min(directory.readBudget.responseByteCount(now: access.now), ReadBudget.largestSliceByteCount)
     }
 
-    /// Checks the batch headers that a read from `offset` up to the file position `limit` passes. Returns the
+    /// Verifies the batches that a read from `offset` up to the file position `limit` passes. Returns the
     /// first damaged one, or nil.
     private func fault(
         inSegment index: Int, from offset: Offset, upTo limit: Int64, _ access: DiskAccess
     ) throws(LogError) -> OffsetOrder.Fault? {
         let segment = segments[index]
-        let endOffset = index == segments.count - 1 ? writtenEndOffset : segments[index + 1].baseOffset
         return try segment.findFault(
-            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset), buffer: lane.scanBuffer,
-            access)
+            from: offset, upTo: limit, end: (writtenEnd(of: segment), endOffset(ofSegment: index)),
+            epochs: place.onSuspicion == nil ? nil : EpochCheck(self),
+            buffer: lane.scanContext.checksumBuffer, access)
     }
 
     /// Finds where a read ends: the last batch boundary at or below the file position `target`, and the
@@ -216,6 +228,7 @@ extension PartitionLog {
     /// If `position` is the end of the segment's written bytes, returns the segment's end offset; otherwise
     /// nil.
     private func offsetAfter(_ position: Int64, inSegment index: Int) -> Offset? {
+        guard segments[index].health.faults.isEmpty else { return nil }
         if index < segments.count - 1 {
             return position == segments[index].byteCount ? segments[index + 1].baseOffset : nil
         }
@@ -227,18 +240,22 @@ extension PartitionLog {
         from offset: Offset, upTo upperBound: Offset, access: DiskAccess = .blocking
     ) throws(LogError) -> [AbortedTransaction] {
         try checkUsable()
+        try checkProducersAreKnown()
         var found: [AbortedTransaction] = []
         guard var index = segments.floorIndex(offset) else { return found }
         do {
             while index < segments.count {
                 try requireTransactions(ofSegment: index, access)
-                let isComplete = try segments[index].transactionIndex.collect(
+                let transactions = segments[index].transactionIndex
+                _ = try transactions.entryCount()
+                try segments[index].verify(transactions, .transactionIndex)
+                let isComplete = try transactions.collect(
                     from: offset, upTo: upperBound, into: &found)
                 if isComplete { break }
                 index += 1
             }
         } catch {
-            throw LogError(reading: error)
+            throw suspect(LogError(reading: error))
         }
         return found
     }
@@ -255,18 +272,22 @@ extension PartitionLog {
         try requireTimestamps(access)
         let upperBound = upperBound(limit)
         do {
-            for segment in segments.all where segment.byteCount > 0 {
+            for segment in segments.all where segment.byteCount > 0 || segment.health.isDamaged {
                 guard segment.baseOffset < upperBound else { break }
                 guard let largest = try segment.largestTimestamp(), largest.timestamp >= timestamp else {
                     continue
                 }
-                if let found = try search(segment, for: timestamp, access), found.offset < upperBound {
-                    return found
+                let found = try search(segment, for: timestamp, access)
+                // The wanted record may be among damaged ones.
+                for fault in segment.health.faults where fault.offsets.upperBound > logStartOffset {
+                    guard found == nil || found?.offset == fault.offsets.upperBound else { continue }
+                    throw fault.error(path: segment.filePath)
                 }
+                if let found, found.offset < upperBound { return found }
             }
             return nil
         } catch {
-            throw LogError(reading: error)
+            throw suspect(LogError(reading: error))
         }
     }
 
@@ -326,7 +347,7 @@ extension PartitionLog {
             // timestamp.
             return try search(best.segment, for: best.largest.timestamp, access) ?? best.largest
         } catch {
-            throw LogError(reading: error)
+            throw suspect(LogError(reading: error))
         }
     }
 

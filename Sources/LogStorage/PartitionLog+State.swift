@@ -71,6 +71,7 @@ extension PartitionLog {
             segments: segments, logStartOffset: min(logStartOffset, checkpointedLogStartOffset),
             endOffset: endOffset)
         producers = built.producers
+        integrity.leftovers.doubt(from: built.doubtfulOffset)
         if let (limit, offset) = forgottenProducers { producers.forget(below: limit, before: offset) }
         snapshotOffset = built.snapshotOffset
         producers.onHighWatermarkUpdated(highWatermark)
@@ -139,6 +140,7 @@ extension PartitionLog {
         if hasUnwrittenEpochs(below: recoveryPoint) { try writeLeaderEpochs() }
         do {
             let active = segments.active
+            active.extendDigests()
             try active.transactionIndex.sync()
             try active.offsetIndex().sync()
             try active.timeIndex().sync()
@@ -206,7 +208,7 @@ extension PartitionLog {
     func releaseUnusedFiles() {
         // A compacted segment cannot be opened again by its name until its swap has ended.
         if hasFileWork { return }
-        for segment in segments.all.dropLast() { segment.releaseUnused() }
+        for segment in segments.all { segment.releaseUnused() }
     }
 
     /// Replaces the log's settings; they apply to later operations.

@@ -90,11 +90,7 @@ extension PartitionLog {
         guard let index = segments.floorIndex(start), index + 1 < segments.count else { return nil }
         let (segment, end) = (segments[index], segments[index + 1].baseOffset)
         guard end <= lastStableOffset else { return nil }
-        if let lost = segment.firstDamagedOffset {
-            throw .corrupt(
-                path: segment.filePath, position: segment.readableByteCount,
-                reason: "the records from offset \(lost) on are lost")
-        }
+        if let fault = segment.health.faults.first { throw fault.error(path: segment.filePath) }
         try segment.beginRead(access)
         return ClosedSegment(
             file: try segment.fileForReading(), byteCount: segment.byteCount,

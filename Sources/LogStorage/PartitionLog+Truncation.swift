@@ -3,11 +3,6 @@ public import RecordFormat
 internal import SystemIO
 
 extension PartitionLog {
-    /// The first offset that recovery found damaged or missing. Truncating to it removes all damage.
-    public var firstDamagedOffset: Offset? {
-        damage.isEmpty ? nil : segments.all.lazy.compactMap(\.firstDamagedOffset).first
-    }
-
     /// Removes all records from `offset` on, as a follower does when its log diverges from the
     /// leader's. Leader epochs that start at or after `offset` are removed even if no record is.
     ///
@@ -39,7 +34,8 @@ extension PartitionLog {
             return logEndOffset
         }
         try leaveJournal()
-        let endOffset = try cut(at: offset).endOffset
+        let endOffset: Offset
+        do { endOffset = try cut(at: offset).endOffset } catch { throw suspect(error) }
         // If the remaining batches end below the log start offset, no readable record is left.
         let leavesNothing = endOffset < logStartOffset
         try recoveryPointKeeper?.lowerRecoveryPoint(
@@ -77,8 +73,10 @@ extension PartitionLog {
         if offset == writtenEndOffset, segment === segments.active {
             return Cut(segmentIndex: index, position: commit.pendingPosition, endOffset: offset)
         }
-        let located = try locate(offset, in: segment, endPosition: segment.readableByteCount)
-        let position = located?.position ?? segment.readableByteCount
+        // A log must not end in damage, because the next append would hide it.
+        let fault = segment.health.faults.first { $0.offsets.upperBound >= offset }
+        let end = fault?.positions.lowerBound ?? segment.byteCount
+        let position = try locate(offset, in: segment, endPosition: end)?.position ?? end
         return Cut(
             segmentIndex: index, position: position, endOffset: try endOffset(before: position, in: segment))
     }
@@ -122,15 +120,14 @@ extension PartitionLog {
                 then(error)
             }
         } catch {
-            throw directory.writeFailed(error)
+            throw suspect(directory.writeFailed(error))
         }
     }
 
     /// Rescans the batches after the last index entry to restore the segment's largest timestamp.
     private func rescanTail(of segment: LogSegment) throws {
         let from = try segment.offsetIndex().lastEntry?.position ?? 0
-        var scanner = BatchScanner(
-            file: try segment.file(), from: from, to: segment.byteCount, buffer: lane.scanBuffer)
+        var scanner = try segment.scanner(from: from, to: segment.byteCount, buffer: lane.scanBuffer)
         while true {
             let isFirst = scanner.position == 0
             guard let header = try scanner.next() else { return }
@@ -211,6 +208,7 @@ extension PartitionLog {
         _ = segments.replace(0..<segments.count, with: segment)
         logStartOffset = offset
         highWatermark = offset
+        integrity.leftovers = RepairLeftovers()
         checkpointedRecoveryPoint = min(checkpointedRecoveryPoint, offset)
         cleaning.noteTruncation(to: .zero)
         try commit.reset(to: segment, endOffset: offset, isSynced: true)
@@ -220,7 +218,7 @@ extension PartitionLog {
         startTarget = nil
     }
 
-    private func writeLogStart(_ offset: Offset) throws(LogError) {
+    func writeLogStart(_ offset: Offset) throws(LogError) {
         guard let recoveryPointKeeper else { return }
         try recoveryPointKeeper.writeLogStart(of: self, at: offset)
         checkpointedLogStartOffset = offset

@@ -74,6 +74,7 @@ public final class PartitionLog {
     var fileWork = FileWorkState()
     /// The damage that recovery found in the log and left in place.
     public internal(set) var damage: [LogDamage] = []
+    var integrity = LogIntegrity()
     var isClosed = false
     /// Set while the log is new and its files are not yet synced. They are synced before the log's first
     /// change.
@@ -143,6 +144,7 @@ public final class PartitionLog {
         leaderEpochs = contents.leaderEpochs
         snapshotOffset = contents.snapshotOffset
         damage = contents.damage
+        integrity.leftovers = contents.leftovers
         pendingCreation = contents.pendingCreation
         purgedEndOffset = contents.purgedEndOffset
         isUntouched = contents.isUntouched
@@ -194,6 +196,11 @@ public final class PartitionLog {
     public var byteCount: Int64 { segments.byteCount }
     public var latestLeaderEpoch: LeaderEpoch? { leaderEpochs.latest?.epoch }
     public var path: String { place.path }
+
+    /// The offset at which a segment's written batches should end.
+    func endOffset(ofSegment index: Int) -> Offset {
+        index == segments.count - 1 ? writtenEndOffset : segments[index + 1].baseOffset
+    }
 
     /// Advances the high watermark to `offset`, but not beyond `writtenEndOffset`.
     public func advanceHighWatermark(to offset: Offset) {

@@ -8,10 +8,14 @@ struct ProducerStateBuilder {
     let context: ScanContext
     let configuration: LogConfiguration
     let logger: Logger
+    /// Whether the checksums of batches that may come from the disk are verified.
+    var verifies = true
 
     struct Result {
         var producers: ProducerStates
         var snapshotOffset: Offset?
+        /// The base offset of the first segment whose damage the replay had to leave out.
+        var doubtfulOffset: Offset?
     }
 
     /// - Parameters:
@@ -33,6 +37,12 @@ struct ProducerStateBuilder {
         guard from < endOffset, let first = segments.floorIndex(from) else { return result }
         do {
             for index in first..<segments.count where segments[index].baseOffset < endOffset {
+                let lacksBatches = segments[index].health.faults.contains {
+                    $0.offsets.overlaps(min(max(from, logStartOffset), endOffset)..<endOffset)
+                }
+                if lacksBatches, result.doubtfulOffset == nil {
+                    result.doubtfulOffset = segments[index].baseOffset
+                }
                 try replay(
                     segments[index], from: from, to: endOffset, rebuildFrom: rebuildFrom,
                     into: &result.producers)
@@ -47,15 +57,8 @@ struct ProducerStateBuilder {
         _ oldest: Offset, atMost limit: Offset, logStartOffset: Offset
     ) throws(LogError) -> Result {
         do {
-            let offsets = try place.fileSystem.contents(ofDirectory: place.path).compactMap {
-                entry -> Offset? in
-                guard let name = LogLayout.parse(fileName: entry.name), name.kind == .producerSnapshot,
-                    name.suffix == nil, name.baseOffset >= oldest, name.baseOffset <= limit
-                else { return nil }
-                return name.baseOffset
-            }
-            for offset in offsets.sorted(by: >) {
-                guard let entries = try load(offset) else { continue }
+            for offset in try place.snapshotOffsets().sorted(by: >) where offset >= oldest && offset <= limit {
+                guard let entries = try place.loadSnapshot(at: offset) else { continue }
                 var producers = empty
                 producers.load(entries, endOffset: offset, now: context.now)
                 return Result(producers: producers, snapshotOffset: offset)
@@ -77,33 +80,6 @@ struct ProducerStateBuilder {
             expirationMilliseconds: configuration.producerIDExpirationMilliseconds, logger: logger)
     }
 
-    /// Reads a producer snapshot. A damaged one is removed and nil returned; the state is then rebuilt.
-    private func load(_ offset: Offset) throws(IOError) -> [ProducerEntry]? {
-        let path = place.filePath(.producerSnapshot, offset)
-        let file = try place.fileSystem.open(path, .read)
-        let byteCount = try file.byteCount()
-        do {
-            guard byteCount <= Self.maximumSnapshotByteCount else {
-                throw ProducerSnapshotError.truncated(byteCount: Int(byteCount))
-            }
-            let buffer = IOBuffer(byteCount: Int(byteCount))
-            let readCount = try file.read(into: buffer, 0..<Int(byteCount), at: 0)
-            return try ProducerSnapshotFile.decode(buffer.bytes(0..<readCount))
-        } catch let error as IOError {
-            throw error
-        } catch {
-            logger.log(
-                .warn, "producer snapshot unusable, rebuilt from the log",
-                [LogField("path", path), LogField("reason", "\(error)")])
-            try place.fileSystem.remove(path)
-            return nil
-        }
-    }
-
-    /// The largest snapshot file that is read, so that a damaged size cannot cause a huge allocation. Larger
-    /// than a snapshot with the maximum number of producers.
-    static let maximumSnapshotByteCount: Int64 = 256 << 20
-
     private func replay(
         _ segment: LogSegment, from: Offset, to endOffset: Offset, rebuildFrom: Offset?,
         into producers: inout ProducerStates
@@ -113,11 +89,15 @@ struct ProducerStateBuilder {
         let file = try segment.file()
         let isRebuilt = rebuildFrom != nil
         if isRebuilt, segment.isSealed { segment.reopenTransactionIndex() }
-        var scanner = BatchScanner(
-            file: file, from: floor, to: segment.readableByteCount, buffer: context.buffer)
+        let unchecked = segment.uncheckedBytes
+        var scanner = try segment.scanner(
+            from: floor, to: segment.byteCount,
+            buffer: unchecked.upperBound > floor ? context.checksumBuffer : context.buffer)
         while true {
             let position = scanner.position
-            guard let header = try scanner.next(), header.baseOffset < endOffset else { break }
+            guard let header = try scanner.next(verifying: verifies && unchecked.contains(position)),
+                header.baseOffset < endOffset
+            else { break }
             // Compare the last offset, because `from` may lie inside a batch.
             guard header.lastOffset >= from else { continue }
             guard header.hasProducerID, header.attributes.isControl else {
@@ -138,7 +118,9 @@ struct ProducerStateBuilder {
             try producers.takeMarker(
                 marker, header, transactionIndex: isMissing ? segment.transactionIndex : nil)
         }
-        if isRebuilt, segment.isSealed { try segment.transactionIndex.seal() }
+        guard isRebuilt, segment.isSealed else { return }
+        segment.extendDigests()
+        try segment.transactionIndex.seal()
     }
 }
 
@@ -160,5 +142,34 @@ extension ProducerStates {
                     lastStableOffset: lastStableOffset(afterCompleting: completed)))
         }
         transactionIndexed(completed)
+    }
+}
+
+extension LogPlace {
+    /// The largest snapshot file that is read, so that a damaged size cannot cause a huge allocation. Larger
+    /// than a snapshot with the maximum number of producers.
+    private static let maximumSnapshotByteCount = 256 << 20
+
+    /// The offsets of the log's producer snapshots, in no order.
+    func snapshotOffsets() throws(IOError) -> [Offset] {
+        try fileSystem.contents(ofDirectory: path).compactMap { LogLayout.parse(fileName: $0.name) }
+            .filter { $0.kind == .producerSnapshot && $0.suffix == nil }.map(\.baseOffset)
+    }
+
+    /// Reads a producer snapshot; nil if it is missing or damaged.
+    func readSnapshot(at offset: Offset) throws(IOError) -> [ProducerEntry]? {
+        let file = try SmallFile(
+            filePath(.producerSnapshot, offset), maximumByteCount: Self.maximumSnapshotByteCount, fileSystem)
+        guard let bytes = file.bytes else { return nil }
+        return try? ProducerSnapshotFile.decode(bytes.span.bytes)
+    }
+
+    /// The same, but removes a damaged snapshot; the state is then derived from the batches.
+    func loadSnapshot(at offset: Offset) throws(IOError) -> [ProducerEntry]? {
+        if let entries = try readSnapshot(at: offset) { return entries }
+        let path = filePath(.producerSnapshot, offset)
+        directory.logger.log(.warn, "producer snapshot unusable, rebuilt from the log", [LogField("path", path)])
+        try SegmentSwap.removeIfPresent(path, fileSystem)
+        return nil
     }
 }

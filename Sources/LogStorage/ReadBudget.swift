@@ -1,3 +1,4 @@
+internal import Base
 internal import Synchronization
 
 /// The share of a log directory's disk, page cache and lanes that reads of uncached records may use, with all
@@ -52,6 +53,11 @@ public final class ReadBudget: Sendable {
     @inline(__always)
     func noteAppend() {
         if !hasAppends.load(ordering: .relaxed) { hasAppends.store(true, ordering: .relaxed) }
+    }
+
+    /// The pause that follows a read beside appends, which began at the monotonic time `start`.
+    static func pause(after start: UInt64, _ timeSource: any TimeSource) -> UInt64 {
+        min((timeSource.monotonicNanoseconds() &- start) &* pauseFactor, longestPauseNanoseconds)
     }
 
     /// Whether the directory has taken appends lately.

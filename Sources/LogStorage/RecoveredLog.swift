@@ -10,6 +10,7 @@ struct RecoveredLog {
     var leaderEpochs = LeaderEpochCache()
     var snapshotOffset: Offset?
     var damage: [LogDamage] = []
+    var leftovers = RepairLeftovers()
     var logStartOffset = Offset.zero
     var logEndOffset = Offset.zero
     var purgedEndOffset = Offset.zero
@@ -88,12 +89,20 @@ extension PartitionLog {
     ) throws(LogError) -> RecoveredPartition {
         try directory.checkOnline()
         let place = LogPlace(directory: directory, path: opening.path)
-        var recovery = LogRecovery(opening: opening, place: place, context: context)
-        do {
-            return RecoveredPartition(
-                opening: opening, directory: directory, place: place, contents: try recovery.run())
-        } catch {
-            throw directory.writeFailed(error)
+        var opening = opening
+        var damagedFiles: Set<LogFileName> = []
+        while true {
+            var recovery = LogRecovery(opening: opening, place: place, context: context)
+            do {
+                return RecoveredPartition(
+                    opening: opening, directory: directory, place: place, contents: try recovery.run())
+            } catch {
+                // Each further attempt expects damage in one more file.
+                guard opening.isRepairable, let name = LogError(reading: error).damagedFile?.name,
+                    name.baseOffset < opening.recoveryPoint ?? .zero, damagedFiles.insert(name).inserted
+                else { throw directory.writeFailed(error) }
+                opening.doubtedSegments.insert(name.baseOffset)
+            }
         }
     }
 

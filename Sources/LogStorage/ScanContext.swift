@@ -7,6 +7,8 @@ internal import SystemIO
 public final class ScanContext {
     let timeSource: any TimeSource
     let buffer = IOBuffer(byteCount: ScanContext.bufferByteCount)
+    /// A larger buffer, for scans that verify checksums and so read all bytes.
+    lazy var checksumBuffer = IOBuffer(byteCount: 128 << 10)
     let decompressor = Decompressor()
     let compressor = Compressor()
 

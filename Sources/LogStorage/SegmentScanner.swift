@@ -7,7 +7,9 @@ internal import SystemIO
 struct SegmentScanner {
     private let file: any File
     private let buffer: IOBuffer
-    private let fileByteCount: Int64
+    private var fileByteCount: Int64
+    /// Reads in place of `file`, if set.
+    private var reader: PacedReader?
     /// The position of the next batch to check. After the scan has ended, the position at which it stopped.
     private(set) var position: Int64
     private var order: OffsetOrder
@@ -28,6 +30,22 @@ struct SegmentScanner {
         self.order = order
         windowStart = position
         fileByteCount = try file.byteCount()
+    }
+
+    /// A scanner of some positions that takes unreadable pages for zeros.
+    init(
+        _ reader: PacedReader, _ positions: Range<Int64>, segmentBaseOffset: Offset, order: OffsetOrder
+    ) throws(IOError) {
+        try self.init(
+            file: reader.file, from: positions.lowerBound, segmentBaseOffset: segmentBaseOffset, order: order,
+            buffer: reader.buffer)
+        self.reader = reader
+        fileByteCount = max(min(fileByteCount, positions.upperBound), positions.lowerBound)
+    }
+
+    private func read(into buffer: IOBuffer, _ range: Range<Int>, at position: Int64) throws(IOError) -> Int {
+        if let reader { return try reader.read(into: buffer, range, at: position) }
+        return try file.read(into: buffer, range, at: position)
     }
 
     enum Step {
@@ -67,7 +85,7 @@ struct SegmentScanner {
         let first = Int(start - windowStart)
         if first >= 0 { return BufferSlice(buffer, first..<first + header.byteCount) }
         let own = IOBuffer(byteCount: header.byteCount)
-        return BufferSlice(own, 0..<(try file.read(into: own, 0..<own.byteCount, at: start)))
+        return BufferSlice(own, 0..<(try read(into: own, 0..<own.byteCount, at: start)))
     }
 
     private mutating func overlapOfNextBatch() throws(IOError) -> OffsetOrder.Fault? {
@@ -89,7 +107,7 @@ struct SegmentScanner {
         let have = windowStart + Int64(windowByteCount) - position
         if position >= windowStart, have >= byteCount { return }
         windowStart = position
-        windowByteCount = try file.read(
+        windowByteCount = try read(
             into: buffer, 0..<Int(min(Int64(buffer.byteCount), fileByteCount - position)), at: position)
     }
 
@@ -105,7 +123,7 @@ struct SegmentScanner {
             // A batch larger than the buffer is read and checksummed piece by piece.
             if at >= windowStart + Int64(windowByteCount) || at < windowStart {
                 windowStart = at
-                windowByteCount = try file.read(
+                windowByteCount = try read(
                     into: buffer, 0..<Int(min(Int64(buffer.byteCount), fileByteCount - at)), at: at)
                 if windowByteCount == 0 { return "the file ends within the batch" }
             }
@@ -116,12 +134,10 @@ struct SegmentScanner {
         }
         position = batchStart
         guard checksum == header.crc else {
-            return "checksum \(hexadecimal(header.crc)) stored, \(hexadecimal(checksum)) computed"
+            return header.mismatch(with: checksum)
         }
         return nil
     }
-
-    private func hexadecimal(_ value: UInt32) -> String { "0x" + String(value, radix: 16) }
 
     /// Whether the bytes of the next batch header are all zero. Recovery treats such a header as preallocated
     /// space, even if it belongs to a partly written batch.
@@ -132,5 +148,12 @@ struct SegmentScanner {
             return false
         }
         return true
+    }
+}
+
+extension RecordBatchHeader {
+    /// Describes a checksum that differs from the stored one.
+    func mismatch(with computed: UInt32) -> String {
+        "checksum 0x\(String(crc, radix: 16)) stored, 0x\(String(computed, radix: 16)) computed"
     }
 }

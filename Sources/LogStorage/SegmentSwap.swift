@@ -31,7 +31,7 @@ enum SegmentSwap {
             }
             // An older snapshot could list a transaction as open although compaction has removed its marker.
             // The first sync of the swap makes the removal durable.
-            try removeSnapshots(below: group.nextBaseOffset, keeping: nil, in: place)
+            if !group.isRepair { try removeSnapshots(below: group.nextBaseOffset, keeping: nil, in: place) }
         } catch {
             withdraw(group.baseOffset, in: place)
             throw error
@@ -56,7 +56,7 @@ enum SegmentSwap {
     static func decide(
         _ baseOffset: Offset, in place: LogPlace, _ names: any OpenDirectory
     ) throws(IOError) {
-        for kind in indexKinds {
+        for kind in LogFileKind.indexes {
             let source = place.filePath(kind, baseOffset, suffix: .cleaned)
             guard try place.fileSystem.attributes(of: source) != nil else { continue }
             try place.fileSystem.rename(source, to: place.filePath(kind, baseOffset, suffix: .swap))
@@ -71,7 +71,7 @@ enum SegmentSwap {
     /// Removes the files of a compacted segment whose swap was not committed. If that fails, recovery removes
     /// them.
     static func withdraw(_ baseOffset: Offset, in place: LogPlace) {
-        for kind in indexKinds + [.log] {
+        for kind in LogFileKind.indexes + [.log] {
             try? removeIfPresent(place.filePath(kind, baseOffset, suffix: .cleaned), place.fileSystem)
             if kind == .log { continue }
             try? removeIfPresent(place.filePath(kind, baseOffset, suffix: .swap), place.fileSystem)
@@ -90,7 +90,7 @@ enum SegmentSwap {
                 try removeIfPresent(place.filePath(kind, source), place.fileSystem)
             }
         }
-        for kind in indexKinds {
+        for kind in LogFileKind.indexes {
             let source = place.filePath(kind, baseOffset, suffix: .swap)
             guard try place.fileSystem.attributes(of: source) != nil else { continue }
             try place.fileSystem.rename(source, to: place.filePath(kind, baseOffset))
@@ -113,8 +113,6 @@ enum SegmentSwap {
             try removeIfPresent(LogLayout.path(place.path, entry.name), place.fileSystem)
         }
     }
-
-    private static let indexKinds: [LogFileKind] = [.offsetIndex, .timeIndex, .transactionIndex]
 
     static func removeIfPresent(_ path: String, _ fileSystem: any FileSystem) throws(IOError) {
         do {

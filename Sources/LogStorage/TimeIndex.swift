@@ -132,9 +132,13 @@ public final class TimeIndex {
     public func entry(_ index: Int) -> TimestampOffset {
         invariant(index >= 0 && index < entryCount, "entry \(index) of \(entryCount) in \(path)")
         let mapping = core.mapping
-        let bytes = mapping.bytes
-        let start = index * Self.entryByteCount
-        return TimestampOffset(
+        return Self.entry(mapping.bytes, index * Self.entryByteCount, baseOffset)
+    }
+
+    /// Parses the entry at the position `start`.
+    @inline(__always)
+    static func entry(_ bytes: borrowing RawSpan, _ start: Int, _ baseOffset: Offset) -> TimestampOffset {
+        TimestampOffset(
             timestamp: Timestamp(Self.timestamp(bytes, start)),
             offset: baseOffset + Int64(Self.relativeOffset(bytes, start)))
     }
@@ -271,5 +275,11 @@ public final class TimeIndex {
             previous = entry
         }
         return nil
+    }
+}
+
+extension TimeIndex: DigestibleIndex {
+    func extending(_ digest: IndexDigest, upTo limit: Int) -> IndexDigest {
+        core.extending(digest, upTo: limit)
     }
 }

@@ -223,7 +223,7 @@ public final class TransactionIndex {
         }
     }
 
-    private static func entry(_ bytes: borrowing RawSpan, _ start: Int) -> AbortedTransaction {
+    static func entry(_ bytes: borrowing RawSpan, _ start: Int) -> AbortedTransaction {
         AbortedTransaction(
             producerID: ProducerID(number(bytes, start + Field.producerID)),
             firstOffset: Offset(number(bytes, start + Field.firstOffset)),
@@ -436,5 +436,23 @@ public final class TransactionIndex {
             previous = entry
         }
         return nil
+    }
+}
+
+extension TransactionIndex: DigestibleIndex {
+    /// An index that was not opened yet has nothing to add.
+    func extending(_ digest: IndexDigest, upTo limit: Int) -> IndexDigest {
+        switch state {
+        case .unopened, .absent: return digest
+        case .sealed(let core): return core.extending(digest, upTo: limit)
+        case .appending(let open):
+            var extended = digest
+            let entries = open.entries.prefix(limit / Self.entryByteCount)
+            for entry in entries.dropFirst(digest.byteCount / Self.entryByteCount) {
+                Self.store(entry, open.buffer)
+                extended.append(open.buffer.bytes)
+            }
+            return extended
+        }
     }
 }

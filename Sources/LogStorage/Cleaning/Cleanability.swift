@@ -46,7 +46,7 @@ public struct Cleanability: Sendable, Equatable {
         var newestMilliseconds: Int64?
         /// The timestamp of the segment's first batch. Only filled in if `max.compaction.lag.ms` is set.
         var oldestMilliseconds: Int64?
-        /// Whether recovery found damage in the segment. Compaction stops before such a segment.
+        /// Whether the segment is damaged or suspect. Compaction stops before such a segment.
         var isDamaged = false
     }
 

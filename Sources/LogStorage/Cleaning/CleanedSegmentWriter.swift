@@ -19,6 +19,8 @@ struct CleanedSegmentWriter: ~Copyable {
     private var writtenByteCount: Int64 = 0
     private var byteCountSinceIndexEntry = 0
     private(set) var largestTimestamp: TimestampOffset?
+    /// Set by `finish`.
+    private(set) var digests = IndexDigests()
 
     /// Bytes of all batches so far.
     var byteCount: Int64 { writtenByteCount + Int64(bufferedByteCount) }
@@ -134,6 +136,9 @@ struct CleanedSegmentWriter: ~Copyable {
         try flush()
         do {
             if let largestTimestamp { try timeIndex.appendLast(largestTimestamp) }
+            digests.offsets = offsetIndex.extending(IndexDigest(), upTo: .max)
+            digests.times = timeIndex.extending(IndexDigest(), upTo: .max)
+            digests.transactions = transactionIndex.extending(IndexDigest(), upTo: .max)
             try file.sync(.full)
             try offsetIndex.seal()
             try timeIndex.seal()

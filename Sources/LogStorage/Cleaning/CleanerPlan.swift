@@ -95,6 +95,9 @@ public struct CleanedGroup: Sendable {
     /// The offset after the last tombstone or transaction marker that compaction removed; nil if it removed
     /// none.
     let purgedEndOffset: Offset?
+    var digests: IndexDigests?
+    /// Whether the segment restores batches, so that the producer snapshots stay valid.
+    var isRepair = false
 }
 
 /// The statistics of a finished compaction round.

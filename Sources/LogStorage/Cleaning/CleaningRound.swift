@@ -168,7 +168,7 @@ public final class CleaningRound {
         return CleanedGroup(
             baseOffset: first.baseOffset, nextBaseOffset: last.nextBaseOffset, sources: sources,
             byteCount: writer.byteCount, largestTimestamp: writer.largestTimestamp,
-            purgedEndOffset: filter?.takePurgedEndOffset())
+            purgedEndOffset: filter?.takePurgedEndOffset(), digests: writer.digests)
     }
 
     /// Filters the batches of one source segment into `writer`.

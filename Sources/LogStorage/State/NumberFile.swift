@@ -4,12 +4,12 @@ internal import SystemIO
 enum NumberFile {
     private static let maximumByteCount = 64
 
-    /// Reads the number; nil if the file is missing or malformed.
+    /// Reads the number; nil if the file is missing, malformed or unreadable.
     static func read(_ path: String, _ fileSystem: any FileSystem) throws(StateFileError) -> Int64? {
         do throws(StateFileError) {
             return try AtomicFile.read(path, maximumByteCount: maximumByteCount, fileSystem).flatMap(parse)
         } catch {
-            if case .io = error { throw error }
+            if case .io(let cause) = error, !cause.meansUnreadable { throw error }
             return nil
         }
     }

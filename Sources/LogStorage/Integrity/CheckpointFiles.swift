@@ -1,0 +1,196 @@
+internal import Base
+internal import RecordFormat
+internal import SystemIO
+
+/// The files behind `DirectoryCheckpoints`: Kafka's four checkpoint files, and the inventory, which is
+/// written before them and overrules them.
+///
+/// The inventory is void if Kafka or an earlier release has used the directory since it was written. Any of
+/// these shows that, and the logs are then adopted as they are:
+///
+/// - The clean shutdown marker is another one, or is gone although the inventory was closed.
+/// - `.dmq_brokerepoch` names a later registration.
+/// - Two checkpoint files are well-formed and have changed. A change of one file is damage.
+struct CheckpointFiles: Sendable {
+    typealias Offsets = DirectoryCheckpoints.Offsets
+
+    /// The checkpoint files, in the order in which they are written. Log start offsets must be written before
+    /// recovery points. Recovery trusts the state below a recovery point, and that state may have been built
+    /// without the records below the new log start offset.
+    enum Kind: Int, CaseIterable {
+        case logStarts, recoveryPoints, highWatermarks, cleanerOffsets
+
+        var name: String {
+            switch self {
+            case .logStarts: LogLayout.logStartOffsetCheckpoint
+            case .recoveryPoints: LogLayout.recoveryPointCheckpoint
+            case .highWatermarks: LogLayout.highWatermarkCheckpoint
+            case .cleanerOffsets: LogLayout.cleanerOffsetCheckpoint
+            }
+        }
+
+        var field: WritableKeyPath<Offsets, Offset?> {
+            switch self {
+            case .logStarts: \.logStartOffset
+            case .recoveryPoints: \.recoveryPoint
+            case .highWatermarks: \.highWatermark
+            case .cleanerOffsets: \.firstDirtyOffset
+            }
+        }
+    }
+
+    /// What a directory shows of the broker that used it last.
+    struct LastRun {
+        var inventory = SmallFile.missing
+        var marker: CleanShutdownMarker?
+        var brokerEpoch: Int64?
+        var properties: [UInt8] = []
+    }
+
+    private let directory: LogDirectory
+    /// What the next write stores.
+    var inventory = InventoryFile()
+    /// The checksum of the inventory on disk; nil if there is none.
+    private var inventoryDigest: IndexDigest?
+    /// The checksum of each checkpoint file on disk, 0 for a missing one.
+    private var checksums: [UInt32] = []
+    /// Whether a full disk has kept the files from being brought up to date at the start.
+    private(set) var isBehind = false
+
+    private var fileSystem: any FileSystem { directory.fileSystem }
+    private var inventoryPath: String { LogLayout.path(directory.path, LogLayout.inventory) }
+
+    private func path(_ kind: Kind) -> String { LogLayout.path(directory.path, kind.name) }
+
+    /// Reads the files and repairs them. Call it before the clean shutdown marker is removed.
+    init(_ directory: LogDirectory, _ lastRun: LastRun) throws {
+        self.directory = directory
+        let files = try Kind.allCases.map { try read($0) }
+        checksums = files.map(Self.checksum)
+        let stored = lastRun.inventory.bytes.flatMap { InventoryFile(parsing: $0) }
+        guard let stored, isCurrent(stored, files, lastRun) else {
+            try adopt(files, lastRun, isIntact: stored != nil)
+            return
+        }
+        inventory = stored
+        inventoryDigest = lastRun.inventory.bytes.map { IndexDigest(of: $0) }
+        inventory.isClosed = false
+        inventory.properties = lastRun.properties
+        for kind in changedKinds(since: stored) {
+            directory.ledger.noteRepaired(path(kind), files[kind.rawValue].defect)
+        }
+        let stale = Kind.allCases.filter { checksums[$0.rawValue] != stored.checksums[$0.rawValue].after }
+        do throws(StateFileError) {
+            if stored.isClosed || !stale.isEmpty { try write(stale) }
+        } catch {
+            guard case .io(let cause) = error, cause.meansNoRoom else { throw error }
+            isBehind = true
+        }
+        // After a crash, the inventory may have offsets whose own files were not written with it.
+        if lastRun.marker == nil { isBehind = true }
+        inventory.markerEpoch = nil
+    }
+
+    private func read(_ kind: Kind) throws(IOError) -> SmallFile {
+        try SmallFile(path(kind), maximumByteCount: OffsetCheckpoint.maximumByteCount, fileSystem)
+    }
+
+    private static func checksum(_ file: SmallFile) -> UInt32 { IndexDigest(of: file.bytes ?? []).checksum }
+
+    private func changedKinds(since stored: InventoryFile) -> [Kind] {
+        Kind.allCases.filter { kind in
+            let expected = stored.checksums[kind.rawValue]
+            return ![expected.before, expected.after].contains(checksums[kind.rawValue])
+        }
+    }
+
+    private func isCurrent(_ stored: InventoryFile, _ files: [SmallFile], _ lastRun: LastRun) -> Bool {
+        let isOwnStop = lastRun.marker.map { $0.brokerEpoch == stored.markerEpoch } ?? !stored.isClosed
+        guard isOwnStop, lastRun.brokerEpoch ?? -1 <= stored.brokerEpoch,
+            stored.checksums.count == files.count
+        else { return false }
+        let rewritten = changedKinds(since: stored).filter {
+            (try? OffsetCheckpoint(parsing: files[$0.rawValue].bytes ?? [], path: path($0))) != nil
+        }
+        return rewritten.count < 2
+    }
+
+    /// Takes the offsets from Kafka's files. A malformed one is ignored; the logs are then recovered from
+    /// their beginning.
+    private mutating func adopt(_ files: [SmallFile], _ lastRun: LastRun, isIntact: Bool) throws {
+        inventory.brokerEpoch = lastRun.brokerEpoch ?? -1
+        inventory.properties = lastRun.properties
+        for (kind, file) in zip(Kind.allCases, files) where file != .missing {
+            guard let bytes = file.bytes else { throw IOError(.read, path(kind), .inputOutput) }
+            do throws(StateFileError) {
+                let field = kind.field
+                for entry in try OffsetCheckpoint(parsing: bytes, path: path(kind)).entries {
+                    inventory.logs[entry.partition, default: Offsets()][keyPath: field] = entry.offset
+                    inventory.logs[entry.partition]?.inventory = nil
+                }
+            } catch {
+                directory.logger.log(.warn, "checkpoint unreadable, ignored", [LogField("reason", error)])
+            }
+        }
+        if lastRun.inventory == .missing { return }
+        // The signs of the other broker are about to go, and the next start must not trust this file.
+        try fileSystem.remove(inventoryPath)
+        try fileSystem.syncDirectory(directory.path)
+        guard isIntact else { return directory.ledger.noteRepaired(inventoryPath, lastRun.inventory.defect) }
+        directory.logger.log(
+            .info, "logs adopted: another broker may have used the directory",
+            [LogField("path", directory.path)])
+    }
+
+    /// Replaces the inventory, then the checkpoint files of `kinds`. All are durable on return.
+    mutating func write(_ kinds: [Kind]) throws(StateFileError) {
+        let logs = kinds.isEmpty ? [] : inventory.logs.sorted { $0.key.precedes($1.key) }
+        inventory.checksums = checksums.map { InventoryFile.Checksums(before: $0, after: $0) }
+        var contents: [[UInt8]] = []
+        for kind in kinds {
+            let field = kind.field
+            let entries = logs.compactMap { partition, offsets in
+                offsets[keyPath: field].map { OffsetCheckpoint.Entry(partition, $0) }
+            }
+            let bytes = OffsetCheckpoint(entries).encoded()
+            inventory.checksums[kind.rawValue].after = Self.checksum(.bytes(bytes))
+            contents.append(bytes)
+        }
+        let encoded = inventory.encoded()
+        try AtomicFile.replace(inventoryPath, with: encoded, fileSystem)
+        inventoryDigest = IndexDigest(of: encoded)
+        for (kind, bytes) in zip(kinds, contents) {
+            try AtomicFile.replace(path(kind), with: bytes, fileSystem)
+            checksums[kind.rawValue] = inventory.checksums[kind.rawValue].after
+        }
+    }
+
+    /// Reads all files again, and replaces them if one differs from what was written.
+    mutating func scrub() throws {
+        var defects: [(path: String, reason: String)] = []
+        for kind in Kind.allCases {
+            let file = try read(kind)
+            if Self.checksum(file) != checksums[kind.rawValue] { defects.append((path(kind), file.defect)) }
+        }
+        let own = try SmallFile(inventoryPath, maximumByteCount: InventoryFile.maximumByteCount, fileSystem)
+        if own.bytes.map({ IndexDigest(of: $0) }) != inventoryDigest {
+            defects.append((inventoryPath, own.defect))
+        }
+        if !defects.isEmpty { try write(Kind.allCases) }
+        for (path, reason) in defects { directory.ledger.noteRepaired(path, reason) }
+        try directory.restore(LogLayout.path(directory.path, LogLayout.metaProperties), inventory.properties)
+    }
+}
+
+extension LogDirectory {
+    /// Replaces a small file durably, and counts that as a repair, unless it has the expected content.
+    /// - Parameter isIntact: accepts a file with other bytes.
+    func restore(
+        _ path: String, _ expected: [UInt8], unless isIntact: (SmallFile) -> Bool = { _ in false }
+    ) throws {
+        let file = try SmallFile(path, maximumByteCount: LeaderEpochCache.maximumByteCount, fileSystem)
+        if file == .bytes(expected) || isIntact(file) { return }
+        try AtomicFile.replace(path, with: expected, fileSystem)
+        ledger.noteRepaired(path, file.defect)
+    }
+}

@@ -1,0 +1,120 @@
+internal import Base
+public import RecordFormat
+internal import SystemIO
+
+/// The state of a log's repair, beside the `SegmentHealth` of each segment.
+struct LogIntegrity {
+    var leftovers = RepairLeftovers()
+    /// Whether a `LogRepair` is under way. The log is not compacted meanwhile.
+    var isRepairing = false
+    /// Why the last repair has left damage; nil before its first attempt has ended.
+    var obstacle: String?
+    /// Whether all other copies were asked in vain, so that readers gain nothing by trying again.
+    var hasNoCopy = false
+    var knownTransactions: TransactionHistory.Known?
+}
+
+/// A damaged part of a log.
+public struct DamagedPart: Sendable, Equatable {
+    /// Empty if no record is unreadable.
+    public let offsets: Range<Offset>
+    public let path: String
+    public let reason: String
+}
+
+// What replicas and readers see of a log's damage.
+extension PartitionLog {
+    /// The damage that is known and not repaired, in the order of the offsets.
+    public var damagedParts: [DamagedPart] {
+        let kept = logStartOffset..<max(logStartOffset, logEndOffset)
+        let none = logStartOffset..<logStartOffset
+        var parts: [DamagedPart] = []
+        for segment in segments.all where segment.health.isDamaged {
+            parts += segment.health.faults.map {
+                DamagedPart(offsets: $0.offsets.clamped(to: kept), path: segment.filePath, reason: $0.reason)
+            }
+            guard segment.health.faults.isEmpty, let defect = segment.health.defect else { continue }
+            parts.append(DamagedPart(offsets: none, path: defect.path, reason: defect.reason))
+        }
+        if parts.isEmpty, integrity.leftovers != RepairLeftovers() {
+            parts = [DamagedPart(offsets: none, path: path, reason: "a repair is unfinished")]
+        }
+        return parts
+    }
+
+    /// The offsets that the log should have and cannot read.
+    public var damagedRanges: [Range<Offset>] { damagedParts.map(\.offsets).filter { !$0.isEmpty } }
+
+    public var firstDamagedOffset: Offset? { damagedRanges.first?.lowerBound }
+
+    /// Whether the log needs records from another copy.
+    public var lacksRecords: Bool { integrity.leftovers.isPartlyCopied || firstDamagedOffset != nil }
+
+    /// Whether the log lacks records, and the first attempt to fetch them has not ended.
+    public var awaitsRepair: Bool { place.onSuspicion != nil && integrity.obstacle == nil && lacksRecords }
+
+    /// Why the last repair has left damage.
+    public var repairObstacle: String? { integrity.obstacle }
+
+    /// The base offset of a segment that waits for a `SegmentCheck`.
+    public var firstSuspectOffset: Offset? { segments.all.first(where: \.health.isSuspect)?.baseOffset }
+
+    /// The offset below which compaction may have made this log differ from other replicas.
+    public var compactedEndOffset: Offset {
+        configuration.cleanupPolicy.contains(.compact) ? max(firstDirtyOffset, purgedEndOffset) : .zero
+    }
+
+    /// Asks for a check of the segment whose file has caused `error`, if the error may mean damage.
+    /// - Returns: the error for the reader, which is `awaitsRepair` while a repair may help.
+    @discardableResult
+    public func suspect(_ error: LogError) -> LogError {
+        guard place.onSuspicion != nil, let (name, position) = error.damagedFile,
+            let index = segments.floorIndex(name.baseOffset)
+        else { return error }
+        let health = segments[index].health
+        let isKnown =
+            health.faults.contains { $0.positions.lowerBound == position && name.kind == .log }
+            || health.defect != nil && name.kind != .log
+        if !isKnown { segments[index].suspect() }
+        return isKnown && integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
+    }
+
+    /// Throws while producer state and transaction indexes lack batches that a repair is about to fetch.
+    @inline(__always)
+    func checkProducersAreKnown() throws(LogError) {
+        guard integrity.leftovers.doubtfulOffset != nil, place.onSuspicion != nil, !integrity.hasNoCopy else {
+            return
+        }
+        throw .awaitsRepair(reason: "the producer state of \(path) is incomplete")
+    }
+}
+
+extension LogError {
+    /// The file of a segment that this error shows to be damaged, unreadable or missing.
+    var damagedFile: (name: LogFileName, position: Int64?)? {
+        let (path, position): (String, Int64?)
+        switch self {
+        case .corrupt(let file, let at, _): (path, position) = (file, at)
+        case .io(let error) where error.meansUnreadable || error.errno == .noSuchFile:
+            (path, position) = (error.subject, nil)
+        default: return nil
+        }
+        return path.split(separator: "/").last.flatMap { LogLayout.parse(fileName: String($0)) }.map {
+            ($0, position)
+        }
+    }
+}
+
+extension SegmentFault {
+    /// The error of a reader that reaches the fault.
+    func error(path: String) -> LogError {
+        .corrupt(
+            path: path, position: positions.lowerBound,
+            reason: "offsets \(offsets.lowerBound) to \(offsets.upperBound - 1) cannot be read (\(reason))")
+    }
+}
+
+extension TopicPartition {
+    /// Whether the log has an inventory and is repaired by range. The quorum looks after the metadata log.
+    var isRepairable: Bool { topic != InternalTopic.clusterMetadata.name }
+}

@@ -1,0 +1,225 @@
+internal import Base
+public import RecordFormat
+internal import SystemIO
+
+/// One attempt to repair a log, on its lane: decides which segments are rewritten, and swaps the results in.
+/// The caller runs the rewrites on another thread, and brings the batches of other copies.
+///
+/// Replicas compact on their own. A range from another replica could bring back a value whose tombstone this
+/// log has purged, or lack the tombstone of a value that it still has. So damage in the compacted part is
+/// repaired by copying all of that part from one replica.
+public final class LogRepair {
+    /// What the caller has to do next.
+    public enum Step {
+        /// Run the rewrite, then `commit` it or `skip` it.
+        case rewrite(SegmentRewrite)
+        /// Start a checkpoint, and ask again a little later. Journals and recovery rely on the files above
+        /// the recovery point.
+        case awaitCheckpoint
+        /// Ask again a little later.
+        case awaitFileWork
+        /// Call `end`.
+        case done
+    }
+
+    public let log: PartitionLog
+    private let checkpoints: DirectoryCheckpoints?
+    /// The segments below this offset have had their turn.
+    private var position = Offset.zero
+    /// All offsets below this one are taken from another replica.
+    private var copiedEndOffset = Offset.zero
+    private var hasSkipped = false
+
+    /// Begins an attempt. Until `end`, the log is not compacted and stays on its lane.
+    public init(_ log: PartitionLog, in logs: LogManager) {
+        self.log = log
+        checkpoints = logs.checkpoints(of: log)
+        log.cancelCleaning()
+        log.integrity.isRepairing = true
+        log.pendingStepCount += 1
+    }
+
+    /// Prepares to copy the compacted part from an intact replica, if the damage lies in it.
+    /// - Parameter compactedEndOffset: that of the other replica.
+    /// - Returns: false if the damaged ranges are all that is needed.
+    public func copiesCompactedPart(upTo compactedEndOffset: Offset) throws(LogError) -> Bool {
+        let end = min(max(compactedEndOffset, log.compactedEndOffset), log.writtenEndOffset)
+        guard log.configuration.cleanupPolicy.contains(.compact),
+            log.integrity.leftovers.isPartlyCopied || log.firstDamagedOffset ?? end < end
+        else { return false }
+        try log.checkChangeable()
+        try log.setPurgedEndOffset(max(end, log.purgedEndOffset))
+        copiedEndOffset = end
+        log.integrity.leftovers.isPartlyCopied = true
+        log.purgeCount += 1
+        return true
+    }
+
+    /// Finds the next segment to rewrite.
+    /// - Parameter mayGiveUp: the rewrite may be told of a loss.
+    public func nextStep(mayGiveUp: Bool) throws(LogError) -> Step {
+        try log.checkUsable()
+        if log.hasFileWork { return .awaitFileWork }
+        let found = log.segments.all.firstIndex {
+            $0.baseOffset >= position && ($0.health.isDamaged || $0.baseOffset < copiedEndOffset)
+        }
+        guard let index = found else { return .done }
+        let segment = log.segments[index]
+        if segment === log.segments.active {
+            try endActiveSegment()
+            return .awaitCheckpoint
+        }
+        guard log.checkpointedRecoveryPoint >= log.endOffset(ofSegment: index) else {
+            log.requestSync()
+            return .awaitCheckpoint
+        }
+        let offsets = segment.baseOffset..<log.endOffset(ofSegment: index)
+        position = offsets.upperBound
+        var missing = RangeSet(segment.health.faults.map(\.offsets))
+        missing.insert(contentsOf: (Offset.zero..<copiedEndOffset).clamped(to: offsets))
+        missing.remove(contentsOf: .zero..<log.logStartOffset)
+        return .rewrite(
+            SegmentRewrite(
+                log, index, missing: Array(missing.ranges), plan(segment, offsets),
+                mayGiveUp ? outcomes(in: offsets) : nil))
+    }
+
+    /// Only sealed segments are swapped. An empty one cannot be sealed, and just gets new files.
+    private func endActiveSegment() throws(LogError) {
+        let old = log.segments.active
+        guard old.byteCount == 0 else { return try log.roll() }
+        try log.checkChangeable()
+        try log.drainAndSync()
+        guard old.byteCount == 0 else { return }
+        do {
+            let names = try log.place.openDirectory()
+            let new = try LogSegment.create(
+                baseOffset: old.baseOffset, place: log.place, configuration: log.configuration,
+                now: log.lane.now, jitter: old.jitterMilliseconds)
+            try new.file().sync(.data)
+            try names.sync()
+            _ = log.segments.replace(log.segments.count - 1..<log.segments.count, with: new)
+            try log.commit.reset(to: new, endOffset: new.baseOffset, isSynced: true)
+        } catch {
+            throw log.directory.writeFailed(error)
+        }
+        noteRepaired(old.health, path: old.filePath)
+    }
+
+    private func plan(_ segment: LogSegment, _ offsets: Range<Offset>) -> CleanerPlan {
+        let cancellation = CleaningCancellation()
+        log.cleaning.cancellation = cancellation
+        let source = CleanerSource(
+            baseOffset: offsets.lowerBound, nextBaseOffset: offsets.upperBound, byteCount: segment.byteCount,
+            createdMilliseconds: segment.createdMilliseconds)
+        let nothing = Cleanability(
+            [], firstDirtyOffset: .zero, bound: .zero, now: log.lane.now, configuration: log.configuration)
+        return CleanerPlan(
+            partition: log.partition, cleanability: nothing, directory: log.directory, path: log.path,
+            configuration: log.configuration, sources: [source], deletedEndOffset: .zero,
+            abortedTransactions: [], producers: [:], now: log.lane.now, mayPurge: false,
+            highWatermark: .zero, cancellation: cancellation)
+    }
+
+    private func outcomes(in offsets: Range<Offset>) -> SegmentRewrite.Outcomes? {
+        guard log.integrity.leftovers.doubtfulOffset == nil,
+            let aborted = try? log.abortedTransactions(from: offsets.lowerBound, upTo: offsets.upperBound)
+        else { return nil }
+        var open: [ProducerID: Offset] = [:]
+        for entry in log.producerEntries { open[entry.producerID] = entry.currentTransactionFirstOffset }
+        return SegmentRewrite.Outcomes(aborted: aborted, open: open)
+    }
+
+    /// Swaps in a complete rewrite.
+    /// - Parameter then: is called on the lane when that is durable, or else with the reason why not.
+    public func commit(_ rewrite: SegmentRewrite, then: @escaping (_ failure: String?) -> Void) {
+        guard var group = rewrite.result else { return then("the new segment is incomplete") }
+        // As after compaction, an old producer snapshot could wait for a marker that the copy lacks.
+        if group.baseOffset < copiedEndOffset { group.isRepair = false }
+        // The other copy may be less compacted. A crash must forget neither that nor the leftovers.
+        if rewrite.copiedByteCount > 0 { log.cleaning.noteTruncation(to: group.baseOffset) }
+        checkpoints?.update(log.partition) { [log] offsets in
+            offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.firstDirtyOffset) }
+            offsets.inventory?.leftovers = log.integrity.leftovers
+        }
+        // `then` receives the error.
+        try? log.startFileWork("checkpoint", { [checkpoints] _ in try checkpoints?.write() }) {
+            [self] error in
+            if let error { return then("\(error)") }
+            log.afterFileWork { [self] in swap(group, rewrite, then) }
+        }
+    }
+
+    private func swap(_ group: CleanedGroup, _ rewrite: SegmentRewrite, _ then: @escaping (String?) -> Void) {
+        var failure: String?
+        do throws(LogError) {
+            let isTaken = try log.commit(group, of: rewrite.plan) { failure = $0.map { "\($0)" } }
+            if !isTaken { failure = "\(CleaningError.cancelled)" }
+        } catch {
+            failure = "\(error)"
+        }
+        log.afterFileWork { [self] in
+            if failure == nil, rewrite.lostRanges.isEmpty {
+                noteRepaired(rewrite.health, path: log.place.filePath(.log, group.baseOffset))
+            }
+            then(failure)
+        }
+    }
+
+    private func noteRepaired(_ health: SegmentHealth, path: String) {
+        let fault = health.faults.first.map { LogDamage(path: path, position: 0, reason: $0.reason) }
+        guard let damage = fault ?? health.defect else { return }
+        log.directory.ledger.noteRepaired(damage.path, damage.reason, isNew: false)
+    }
+
+    /// Leaves the segment of a failed rewrite as it is.
+    public func skip(_ rewrite: SegmentRewrite) {
+        hasSkipped = true
+        guard !log.isClosed, let base = rewrite.plan.sources.first?.baseOffset,
+            let index = log.segments.floorIndex(base), !log.hasFileWork
+        else { return }
+        // The intact batches must be readable meanwhile.
+        let segment = log.segments[index]
+        let sparse = [LogFileKind.offsetIndex, .timeIndex].map { log.place.filePath($0, base) }
+        guard segment.isSealed, !segment.health.faults.isEmpty, let defect = segment.health.defect,
+            sparse.contains(defect.path), (try? segment.remakeIndexes()) != nil
+        else { return }
+        segment.health.defect = nil
+    }
+
+    /// Ends the attempt.
+    /// - Parameters:
+    ///   - obstacle: why damage remains, if it does.
+    ///   - hasNoCopy: all other copies lack the records too.
+    public func end(obstacle: String?, hasNoCopy: Bool) {
+        log.cancelCleaning()
+        log.integrity.isRepairing = false
+        log.pendingStepCount -= 1
+        var obstacle = obstacle
+        if obstacle == nil, !hasSkipped { log.integrity.leftovers.isPartlyCopied = false }
+        do throws(LogError) {
+            if !log.lacksRecords { try deriveProducersAgain() }
+        } catch {
+            obstacle = "\(log.suspect(error))"
+        }
+        let isWhole = log.damagedParts.isEmpty
+        log.integrity.obstacle = isWhole ? nil : obstacle
+        log.integrity.hasNoCopy = !isWhole && hasNoCopy
+        if isWhole { log.cleaning.uncleanableReason = nil }
+    }
+
+    /// Replaces the producer state that was derived while batches were missing. Waits for the disk.
+    private func deriveProducersAgain() throws(LogError) {
+        guard let offset = log.integrity.leftovers.doubtfulOffset else { return }
+        log.finishFileWork()
+        try log.checkChangeable()
+        try log.drainAndSync()
+        log.cutCount += 1
+        log.forgetSnapshots(above: offset)
+        do { try log.place.removeSnapshots(above: offset) } catch { throw log.directory.writeFailed(error) }
+        try log.rebuildProducers(upTo: log.logEndOffset)
+        log.integrity.leftovers.doubtfulOffset = nil
+        // A check finds out whether their transaction indexes are right.
+        for segment in log.segments.all where segment.baseOffset > offset { segment.suspect() }
+    }
+}

@@ -1,0 +1,272 @@
+internal import Base
+public import RecordFormat
+public import SystemIO
+
+/// Writes the replacement of a damaged segment: its valid batches, those that other copies supply, and new
+/// indexes. `LogRepair` creates it and swaps the result in as compaction does, so the old segment stays until
+/// the new one is complete and durable.
+///
+/// Its methods wait for the disk, and may run on any one thread at a time.
+public final class SegmentRewrite: @unchecked Sendable {
+    // @unchecked: one thread at a time uses it, and it holds nothing of the log's state.
+
+    /// What the caller has found for the offsets that are `wanted`.
+    public enum Supply: Sendable {
+        /// Batches of another copy from the first wanted offset on. A partial one at the end is ignored.
+        case batches(BufferSlice)
+        /// An intact copy has no batch below this offset, because compaction has removed them.
+        case gap(upTo: Offset)
+        /// No copy has the batches below this offset, and an operator gives them up.
+        case loss(upTo: Offset)
+    }
+
+    /// How the transactions with records in the segment have ended, as far as the log knows.
+    struct Outcomes {
+        let aborted: [AbortedTransaction]
+        /// The first offsets of the transactions that are still open.
+        let open: [ProducerID: Offset]
+    }
+
+    private final class Output {
+        var writer: CleanedSegmentWriter
+
+        init(_ writer: consuming CleanedSegmentWriter) { self.writer = writer }
+    }
+
+    let plan: CleanerPlan
+    let health: SegmentHealth
+    private let source: SegmentSource
+    private let throttle: DiskThrottle
+    /// Nil if a transaction index is damaged too.
+    private let outcomes: Outcomes?
+    /// Whether the old transaction index is right for the new segment, provided that it matches its digest.
+    private var mayKeepTransactions: Bool
+    private var keptTransactions: [AbortedTransaction]?
+    /// The offsets to take from other copies, and those of them that have not come yet.
+    private let replaced: [Range<Offset>]
+    private var missing: [Range<Offset>]
+    private var output: Output?
+    private var own: SegmentSurvey?
+    /// An own batch that was read, and follows the wanted offsets.
+    private var held: (header: RecordBatchHeader, position: Int64)?
+    private var trace: TransactionTrace
+    private var nextOffset: Offset
+    private var pause: PacedReader.Pause = { _, _ in true }
+    /// The new segment, once it is complete and synced.
+    private(set) var result: CleanedGroup?
+
+    /// The offsets that were given up.
+    public private(set) var lostRanges: [Range<Offset>] = []
+    /// The bytes that were taken from other copies.
+    public private(set) var copiedByteCount = 0
+
+    private static let bufferByteCount = 256 << 10
+
+    /// - Parameter missing: the offsets to take from other copies, in ascending order.
+    init(_ log: PartitionLog, _ index: Int, missing: [Range<Offset>], _ plan: CleanerPlan, _ outcomes: Outcomes?)
+    {
+        self.plan = plan
+        self.missing = missing
+        replaced = missing
+        self.outcomes = outcomes
+        health = log.segments[index].health
+        source = SegmentSource(log, index)
+        throttle = DiskThrottle(bytesPerSecond: nil, timeSource: log.lane.scanContext.timeSource) { _ in }
+        mayKeepTransactions =
+            log.integrity.leftovers == RepairLeftovers() && health.defect == nil
+            && !log.configuration.cleanupPolicy.contains(.compact)
+        trace = TransactionTrace(logStartOffset: source.history.logStartOffset)
+        nextOffset = source.offsets.lowerBound
+    }
+
+    /// The offsets that the next `take` has to begin with; nil when the new segment is complete.
+    public var wanted: Range<Offset>? { missing.first }
+
+    /// Copies the segment's own batches up to the first offset that is wanted.
+    /// - Parameter pause: as for `SegmentCheck.run`.
+    public func begin(pause: @escaping (_ byteCount: Int, _ nanoseconds: UInt64) -> Bool) throws {
+        self.pause = pause
+        let gate = CleaningGate(cancellation: plan.cancellation, throttle: throttle)
+        output = Output(
+            try .create(plan, baseOffset: nextOffset, bufferByteCount: Self.bufferByteCount, gate: gate))
+        let indexes = try StoredIndexes(source.place, nextOffset)
+        if indexes.digests.transactions == health.digests?.transactions {
+            keptTransactions = indexes.transactions
+        }
+        if let file = try source.open().file {
+            own = try SegmentSurvey(
+                source.reader(file, pause), offsets: source.offsets, byteCount: source.byteCount)
+            let resumptions = Set(health.faults.map(\.positions.upperBound))
+            own?.isIndexed = { resumptions.contains($0) }
+        }
+        try copyOwnBatches()
+    }
+
+    /// Continues with what was found for the wanted offsets. Batches that are damaged, or that belong to a
+    /// log that has diverged from this one, are left out: `wanted` then stays as it is.
+    public func take(_ supply: Supply) throws {
+        guard let wanted else { return }
+        let reached: Offset
+        switch supply {
+        case .batches(let batches): reached = try append(batches, for: wanted)
+        case .gap(let end): reached = end
+        case .loss(let end):
+            try giveUp(wanted.lowerBound..<min(end, wanted.upperBound))
+            reached = end
+        }
+        missing = missing.compactMap { range in
+            let start = max(range.lowerBound, min(reached, wanted.upperBound), nextOffset)
+            return start < range.upperBound ? start..<range.upperBound : nil
+        }
+        if reached >= wanted.upperBound { try copyOwnBatches() }
+    }
+
+    /// Removes the files of a segment that is not swapped in.
+    public func discard() {
+        output = nil
+        CleanedSegmentWriter.discard(source.offsets.lowerBound, plan)
+    }
+
+    /// - Returns: the offset up to which the batches have shown what the other copy has.
+    private func append(_ batches: BufferSlice, for wanted: Range<Offset>) throws -> Offset {
+        var start = batches.range.lowerBound
+        let end = batches.range.upperBound
+        while let header = try? RecordBatchHeader(parsing: batches.buffer.bytes(start..<end)),
+            header.byteCount <= end - start
+        {
+            let batch = BufferSlice(batches.buffer, start..<start + header.byteCount)
+            start += header.byteCount
+            guard (try? RecordBatch.validate(batch.bytes, header: header)) != nil, belongs(header) else { break }
+            if header.baseOffset >= wanted.upperBound { return wanted.upperBound }
+            guard header.baseOffset >= nextOffset, header.nextOffset <= source.offsets.upperBound else { break }
+            try append(batch, header)
+            copiedByteCount += header.byteCount
+        }
+        return nextOffset
+    }
+
+    /// Batches with the same offset and leader epoch are equal in all replicas. If the first batches of an
+    /// epoch were lost, the log lists that epoch with too late a start.
+    private func belongs(_ header: RecordBatchHeader) -> Bool {
+        health.hasForeignEpochs || source.epochs.accepts(header)
+            || header.partitionLeaderEpoch == source.epochs.epoch(after: header.baseOffset)
+    }
+
+    private func append(_ batch: BufferSlice, _ header: RecordBatchHeader) throws {
+        try output?.writer.append(batch.bytes, header)
+        try trace.note(header) { batch }
+        nextOffset = header.nextOffset
+    }
+
+    private func append(_ builder: RecordBatchBuilder) throws {
+        let batch = BufferSlice(IOBuffer(copying: try builder.finish(compressor: Compressor())))
+        try append(batch, try RecordBatchHeader(parsing: batch.bytes))
+    }
+
+    private func copyOwnBatches() throws {
+        let skipsUpTo = nextOffset
+        while let (header, position) = try held.take() ?? own?.next() {
+            if let wanted, header.nextOffset > wanted.lowerBound {
+                held = (header, position)
+                return
+            }
+            guard header.baseOffset >= skipsUpTo, !isReplaced(header),
+                let batch = try own?.bytes(of: header, at: position)
+            else { continue }
+            if !health.hasForeignEpochs, !source.epochs.accepts(header) {
+                var bytes = batch.buffer.mutableBytes(batch.range)
+                let epoch = source.epochs.epoch(at: header.baseOffset) ?? .none
+                RecordBatch.assign(baseOffset: header.baseOffset, leaderEpoch: epoch, in: &bytes)
+            }
+            try append(batch, header)
+        }
+        if missing.isEmpty { try finish() }
+    }
+
+    private func isReplaced(_ header: RecordBatchHeader) -> Bool {
+        replaced.contains { $0.overlaps(header.baseOffset..<header.nextOffset) }
+    }
+
+    private func finish() throws {
+        let path = source.place.filePath(.log, source.offsets.lowerBound)
+        try own?.finish { [health] _ in health.mayEndEarly }
+        // Damage that is newer than the check would silently become a gap.
+        let gaps = own?.faults.map(\.offsets) ?? [source.offsets]
+        for gap in gaps where !gap.isEmpty {
+            if health.faults.contains(where: { gap.clamped(to: $0.offsets) == gap }) { continue }
+            throw LogError.corrupt(path: path, position: -1, reason: "more damage has appeared")
+        }
+        // A segment that ends before the next one would count as damaged.
+        if nextOffset < source.offsets.upperBound { try appendEmptyBatch(before: source.offsets.upperBound) }
+        var aborted = mayKeepTransactions ? keptTransactions : nil
+        if aborted == nil {
+            var open = trace.hasAborts ? try openTransactions() : [:]
+            aborted = trace.replay(&open)
+        }
+        guard let output else { return }
+        for transaction in aborted ?? [] { try output.writer.append(transaction) }
+        try output.writer.finish()
+        result = CleanedGroup(
+            baseOffset: source.offsets.lowerBound, nextBaseOffset: source.offsets.upperBound,
+            sources: plan.sources, byteCount: output.writer.byteCount,
+            largestTimestamp: output.writer.largestTimestamp, purgedEndOffset: nil,
+            digests: output.writer.digests, isRepair: true)
+        (self.output, own) = (nil, nil)
+    }
+
+    private func openTransactions() throws -> TransactionTrace.OpenTransactions {
+        guard let open = try source.openTransactions(pause) else {
+            throw LogError.awaitsRepair(reason: "its transactions begin in a damaged segment")
+        }
+        return open
+    }
+
+    private func appendEmptyBatch(before end: Offset) throws {
+        let epoch = source.epochs.epoch(at: end - 1) ?? .none
+        try append(
+            RecordBatchBuilder(
+                baseOffset: end - 1, partitionLeaderEpoch: epoch, lastOffset: end - 1,
+                maxTimestamp: Timestamp.none))
+    }
+
+    // MARK: Giving up
+
+    /// Leaves a gap. Markers may be among the lost batches, and a transaction without one would stay open on
+    /// each new replica. So transactions that have ended get new markers in the gap.
+    private func giveUp(_ lost: Range<Offset>) throws {
+        lostRanges.append(lost)
+        mayKeepTransactions = false
+        var open = try openTransactions()
+        trace.replay(&open)
+        let ended = open.compactMap { id, transaction in
+            isAborted(id, lost).map { (id: id, transaction: transaction, isAbort: $0) }
+        }
+        // Aborts come first, in case the gap has no room for all markers.
+        let sorted = ended.sorted { $0.transaction.firstOffset < $1.transaction.firstOffset }
+        var offset = max(lost.lowerBound, nextOffset)
+        for end in sorted.filter(\.isAbort) + sorted.filter({ !$0.isAbort }) where offset < lost.upperBound {
+            var builder = RecordBatchBuilder(
+                baseOffset: offset, partitionLeaderEpoch: source.epochs.epoch(at: offset) ?? .none,
+                isTransactional: true, isControl: true, producerID: end.id,
+                producerEpoch: end.transaction.producerEpoch)
+            let type: ControlRecordType = end.isAbort ? .abort : .commit
+            let (key, value): ([UInt8], [UInt8]) = ([0, 0, 0, UInt8(type.rawValue)], [0, 0, 0, 0, 0, 0])
+            let timestamp = output?.writer.largestTimestamp?.timestamp ?? plan.now
+            builder.append(timestamp: timestamp, key: key.span.bytes, value: value.span.bytes)
+            try append(builder)
+            offset = nextOffset
+        }
+    }
+
+    /// The outcome of a transaction that is open where `lost` begins; nil if it needs no marker there. An
+    /// unknown outcome counts as an abort.
+    private func isAborted(_ id: ProducerID, _ lost: Range<Offset>) -> Bool? {
+        guard let outcomes else { return true }
+        if let first = outcomes.open[id], first < lost.lowerBound { return nil }
+        let abort = outcomes.aborted.first {
+            $0.producerID == id && $0.firstOffset < lost.lowerBound && $0.lastOffset >= lost.lowerBound
+        }
+        guard let abort else { return false }
+        return abort.lastOffset < lost.upperBound ? true : nil
+    }
+}
