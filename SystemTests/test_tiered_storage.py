@@ -423,7 +423,7 @@ def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(syst
     written = old.write(10)
     await_manifests(system, old.await_eviction())
     new = Cluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
-    new.dmq("restore", URL)
+    new.dmq("restore", URL, "--take-over")
     written += new.write(5)
     new.await_eviction()
     tail = old.write(10)

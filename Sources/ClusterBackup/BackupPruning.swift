@@ -1,4 +1,5 @@
 import Base
+internal import ClusterTools
 import RecordFormat
 import SystemIO
 
@@ -24,6 +25,8 @@ struct BackupPruning {
         let before = content.recordCount
         try folder.removeEarlier(before: limit)
         content.topics.removeAll { $0.missingSince ?? .max <= limit }
+        let names = NameSet(content.topics.map(\.name))
+        content.commits.removeAll { !names.contains($0.partition.topic) }
         for (place, topic) in content.topics.enumerated() {
             content.topics[place].partitions = try topic.partitions.map {
                 try pruned(topic, notingDeletion($0))
@@ -54,8 +57,15 @@ struct BackupPruning {
             return partition
         }
         var rest = partition
+        var next = Offset.zero
         while let header = try file.peek(), header.lastOffset < due.start {
-            file.skip(header)
+            // A damaged header must not pass for an old one. The checksum does not cover the base offset.
+            guard header.baseOffset >= next else {
+                throw CommandFailure(
+                    "the backup of \(topic.name)-\(partition.number) is damaged after offset \(next)")
+            }
+            _ = try file.readBatch(header)
+            next = header.nextOffset
             rest.firstPosition += Int64(header.byteCount)
             rest.recordCount -= Int64(header.recordCount)
         }

@@ -29,6 +29,7 @@ public final class BackupRun {
     private var earlier: BackupContent
     /// The `delete.retention.ms` of each topic that is copied.
     private var tombstoneMilliseconds: [String: Int64] = [:]
+    private var compactedTopics = NameSet()
 
     /// Partitions that are copied at the same time. Each has an open file.
     private static let partitionsAtOnce = 64
@@ -82,9 +83,20 @@ public final class BackupRun {
         try await copy(topics, &progress, isStopRequested)
         if isStopRequested() { throw CommandFailure("interrupted; the same command continues the backup") }
         try await checkIDs(topics)
-        content.commits = commits + content.commits.filter { partialGroups?.contains($0.group) == false }
-        try await readClusterSettings()
-        content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: observer.warn)
+        // A topic that the backup keeps without the cluster also keeps its offsets.
+        let copied = NameSet(topics.map(\.name))
+        content.commits =
+            commits
+            + content.commits.filter {
+                partialGroups?.contains($0.group) == false || !copied.contains($0.partition.topic)
+            }
+        if topics.isEmpty, !content.topics.isEmpty {
+            // The cluster may have lost its disks, and wait for this backup.
+            observer.warn("the cluster has none of the topics; the backup keeps its settings and permissions")
+        } else {
+            try await readClusterSettings()
+            content.groupSettings = try await GroupSettingsCopy.readAll(client, warn: observer.warn)
+        }
         if isComplete { content.completed = start }
         try folder.write(content)
         var prunedCount: Int64 = 0
@@ -190,6 +202,10 @@ public final class BackupRun {
             }
             let settings = try await Admin(sharingTimeoutOf: client).describeSettings(of: .topic(topic.name))
             content.topics[place].settings = Self.changed(settings)
+            let policy = settings.first { $0.name == "cleanup.policy" }?.value ?? ""
+            if policy.lowercased().split(whereSeparator: { !$0.isLetter }).contains("compact") {
+                compactedTopics.insert(topic.name)
+            }
             tombstoneMilliseconds[topic.name] =
                 settings.first { $0.name == "delete.retention.ms" }?.value.flatMap { Int64($0) } ?? .max
         }
@@ -273,6 +289,9 @@ public final class BackupRun {
                 try keepEarlier(
                     topic, because: "\(partition) has lost records: it ends at \(end), the backup at \(next)")
                 startsAgain = true
+            } else if let start = stored.start, first < start {
+                try keepEarlier(
+                    topic, because: "\(partition) is older than before: it begins at \(first), not \(start)")
             }
             if startsAgain {
                 stored = BackupContent.Partition(number: stored.number, generation: stored.generation + 1)
@@ -294,8 +313,10 @@ public final class BackupRun {
         case .done, .unavailable, nil: return nil
         case .moved:
             return Job(topicIndex: copy.topicIndex, startsAgain: copy.isReplacement || copy.state.isDoubtful)
-        case .compacted: return Job(topicIndex: copy.topicIndex, startsAgain: true)
-        case .truncated:
+        case .compacted where compactedTopics.contains(copy.partition.topic):
+            return Job(topicIndex: copy.topicIndex, startsAgain: true)
+        // Without compaction, a gap is a loss.
+        case .truncated, .compacted:
             try keepEarlier(
                 content.topics[copy.topicIndex],
                 because: "\(copy.partition) has lost records: it has others than the backup")
@@ -339,9 +360,8 @@ public final class BackupRun {
         do throws(ClientError) {
             content.access = try await admin.describeAccess()
         } catch {
-            // Without an authorizer there are no entries.
+            // Without an authorizer the entries cannot be read, which does not revoke those of the backup.
             if error.code != .securityDisabled { throw error }
-            content.access = []
         }
     }
 

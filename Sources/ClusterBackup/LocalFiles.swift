@@ -26,6 +26,13 @@ final class LocalFiles: BackupFiles {
         {
             throw CommandFailure("\(path) has other files; choose an empty folder for a new backup")
         }
+        // A run writes content.json before any record. A new backup would overwrite and remove these.
+        if !names.contains("content.json"), names.contains("records"),
+            try !files.contents(ofDirectory: path + "/records").isEmpty
+        {
+            throw CommandFailure(
+                "\(path) has records, but no content.json; put it back, or choose another folder")
+        }
         lock = try Self.lock(path, isOptional: false)
         // The top of a mounted volume may belong to another user. Everything in it is private all the same.
         try? files.makePrivate(path)

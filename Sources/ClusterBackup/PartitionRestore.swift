@@ -72,7 +72,8 @@ final class PartitionRestore {
                 continue
             }
             guard start >= end else {
-                throw CommandFailure("\(partition) has other records than the backup; delete the topic first")
+                throw CommandFailure(
+                    "\(partition) has other records than the backup; " + RestoredTopic.conflictAdvice)
             }
             let bytes = try file.readBatch(header)
             if needsRecords(header) { try translate(bytes, header) } else { translate(header) }
@@ -82,7 +83,8 @@ final class PartitionRestore {
         // Offsets after the last record.
         while let offset = waiting.popLast() { translated[offset] = Offset(recordCount) }
         if recordCount < end {
-            throw CommandFailure("\(partition) has more records than the backup; delete the topic first")
+            throw CommandFailure(
+                "\(partition) has more records than the backup; " + RestoredTopic.conflictAdvice)
         }
         return nil
     }

@@ -137,8 +137,16 @@ public final class RestoreRun {
             switch try await restored.prepare(ends, target, warn: observer.warn) {
             case .open: open.append(restored)
             case .done: complete.append(topic)
+            case .tiered:
+                observer.warn("\(topic.name) is skipped: it has its records from tiered storage")
+                for (end, partition) in zip(ends ?? [], topic.partitions) where end < partition.next ?? .zero
+                {
+                    complain(
+                        "only the backup has \(topic.name)-\(partition.number) from offset \(end) on; "
+                            + RestoredTopic.conflictAdvice)
+                }
             case .refused(let reason):
-                complain("\(topic.name) is not restored: \(reason); delete it, or choose others with --topic")
+                complain("\(topic.name) is not restored: \(reason); \(RestoredTopic.conflictAdvice)")
             }
         }
         return (open, complete)
@@ -172,7 +180,7 @@ public final class RestoreRun {
                 if let writer = writers[place], writer != producerID {
                     throw CommandFailure(
                         "\(place) has records of another program, or of the backup before it changed; "
-                            + "delete the topic first"
+                            + RestoredTopic.conflictAdvice
                     )
                 }
                 let file = try folder.batches(topic, partition)

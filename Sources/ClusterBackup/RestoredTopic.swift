@@ -2,6 +2,7 @@ import Base
 internal import ClusterTools
 import DMQClient
 import RecordFormat
+internal import Settings
 
 /// Creates the topics of a backup, and gives them their settings when all records are written.
 ///
@@ -14,6 +15,8 @@ struct RestoredTopic {
         case open
         /// It has as many records as the backup, and settings of its own.
         case done
+        /// It has records in tiered storage, as after a restore from the bucket.
+        case tiered
         /// Half a sentence with the reason.
         case refused(String)
     }
@@ -27,6 +30,9 @@ struct RestoredTopic {
     }
 
     private var admin: Admin { Admin(sharingTimeoutOf: client) }
+
+    /// It does not advise deleting the topic, whose records may have no other copy.
+    static let conflictAdvice = "restore it to another cluster, or choose other topics with --topic"
 
     private static let largestBatchByteCount = 100 << 20
 
@@ -51,13 +57,16 @@ struct RestoredTopic {
                 replicationFactor: topic.replicationFactor, settings: temporary, admin, warn: warn)
             return .open
         }
+        let changed = try await changedSettings()
+        let isInterrupted = temporary.allSatisfy { changed[$0.name] == $0.value }
+        let isComplete = ends.map(\.rawValue) == topic.partitions.map(\.recordCount)
+        let isTiered =
+            changed[TopicSettings.remoteStorageEnable.name].flatMap { Bool(settingText: $0) } == true
+        if isTiered, !isInterrupted, !isComplete, ends.contains(where: { $0 > .zero }) { return .tiered }
         guard ends.count == topic.partitions.count else {
             return .refused("it exists with \(ends.count) partitions instead of \(topic.partitions.count)")
         }
-        let changed = try await changedSettings()
-        let isInterrupted = temporary.allSatisfy { changed[$0.name] == $0.value }
         if isInterrupted { return .open }
-        let isComplete = zip(ends, topic.partitions).allSatisfy { $0.rawValue == $1.recordCount }
         if isComplete { return .done }
         guard ends.allSatisfy({ $0 == .zero }) else { return .refused("it exists with other records") }
         try await admin.alterSettings(

@@ -43,6 +43,7 @@ enum LogRetention {
         _ segment: Segment, laterByteCount: Int64, now: Timestamp, _ configuration: LogConfiguration
     ) -> Bool {
         if let tier = configuration.remoteTier, segment.endOffset > tier.endOffset { return false }
+        if let tier = configuration.remoteTier, segment.endOffset > tier.verifiedEndOffset { return false }
         return configuration.localRetention.deletes(
             newestMilliseconds: segment.newestMilliseconds, laterByteCount: laterByteCount, now: now)
     }

@@ -7,6 +7,8 @@ public struct RemoteTier: Sendable, Equatable {
     public var startOffset = Offset.zero
     /// Only records below it may leave the disk.
     public var endOffset = Offset.zero
+    /// Local retention also stops here: this replica has not verified the objects of later records.
+    public var verifiedEndOffset = Offset(.max)
     /// The leader epoch of the last uploaded record.
     public var lastEpoch = LeaderEpoch.none
     public var localRetention: RetentionLimits

@@ -1,6 +1,7 @@
 // The keys in a bucket. Numbers that order keys have leading zeros.
 //
 //   segments/FOLDER/PARTITION/START-END-EPOCH-NONCE.segment   RemoteSegment
+//   clusters/ARCHIVE/heartbeat                                ClusterHeartbeat
 //   manifests/FOLDER/PARTITION/GENERATION-REVISION            RemoteManifest
 //   clusters/ARCHIVE/topics/0-OFFSET                          ClusterDescription
 //   clusters/ARCHIVE/groups/PARTITION/EPOCH-OFFSET            GroupOffsets
@@ -38,6 +39,10 @@ public struct PartitionKeys: Hashable, Sendable {
     public var manifestPrefix: String { "\(topicManifestPrefix)\(partition)/" }
     var topicManifestPrefix: String { "manifests/\(folder)/" }
 
+    func key(ofManifest manifest: RemoteManifest) -> String {
+        manifestPrefix + versionName(manifest.generation, manifest.revision)
+    }
+
     /// The key of a segment's object.
     public func key(of segment: RemoteSegment) -> String {
         let start = padded(segment.startOffset.rawValue, to: 20)
@@ -64,6 +69,7 @@ struct ArchiveKeys {
 
     let archive: String
 
+    var heartbeat: String { "\(Self.root)\(archive)/heartbeat" }
     var topicsPrefix: String { "\(Self.root)\(archive)/topics/" }
     var groupsPrefix: String { "\(Self.root)\(archive)/groups/" }
 }

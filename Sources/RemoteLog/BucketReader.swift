@@ -52,7 +52,15 @@ public struct BucketReader: Sendable {
         return found
     }
 
-    /// Makes sure that the other brokers use this store: it has the partition's last segment, or before the
+    /// Nil if the cluster has written none.
+    public func heartbeat(archive: String) throws(ObjectStoreError) -> ClusterHeartbeat? {
+        do { return try value(at: ArchiveKeys(archive: archive).heartbeat) as ClusterHeartbeat } catch {
+            if error.kind == .notFound { return nil }
+            throw error
+        }
+    }
+
+    /// Makes sure that the other brokers use this store: it has a segment of the partition, or before the
     /// first one the cluster's description. An upload to any other place would be lost with the next leader.
     /// - Throws: `notFound` if it has not.
     public func checkShared(_ manifest: RemoteManifest, _ keys: PartitionKeys, archive: String)
@@ -60,10 +68,11 @@ public struct BucketReader: Sendable {
     {
         let prefix = manifest.last.map(keys.key(of:)) ?? ArchiveKeys(archive: archive).topicsPrefix
         if try !store.listAll(prefix: prefix).isEmpty { return }
+        if try store.segments(keys).contains(where: manifest.lists) { return }
         throw ObjectStoreError(
             .notFound,
             "\(store.url) lacks \(prefix); give all brokers the same dmq.remote.storage.url, which for "
-                + "file:// must be a shared folder; if the object is lost, delete the records up to its end")
+                + "file:// must be a shared folder; if objects were removed, copy them back")
     }
 
     /// Nil if no leader has written one.
@@ -82,7 +91,7 @@ public struct BucketReader: Sendable {
         throw ObjectStoreError(
             .notFound,
             "\(store.url) has nothing in \(keys.topicManifestPrefix); set dmq.remote.storage.url to the "
-                + "bucket of the restore, or delete the topic")
+                + "bucket of the restore")
     }
 
     private func folders(below prefix: String) throws(ObjectStoreError) -> [String] {
@@ -99,13 +108,14 @@ public struct BucketReader: Sendable {
         -> Value?
     {
         guard let key = try store.versions(in: prefix).last else { return nil }
-        let bytes: [UInt8]
-        do {
-            bytes = try store.get(key, maximumByteCount: Self.maximumObjectByteCount)
-        } catch {
+        do { return try value(at: key) as Value } catch {
             guard error.kind == .notFound, attempt < Self.attemptLimit else { throw error }
             return try newest(in: prefix, attempt: attempt + 1)
         }
+    }
+
+    func value<Value: BucketFormat>(at key: String) throws(ObjectStoreError) -> Value {
+        let bytes = try store.get(key, maximumByteCount: Self.maximumObjectByteCount)
         guard let value = Value(decoding: bytes) else { throw damage(key, "its checksum or format is wrong") }
         return value
     }
@@ -116,12 +126,38 @@ public struct BucketReader: Sendable {
     public func index(of segment: RemoteSegment, _ keys: PartitionKeys) throws(ObjectStoreError)
         -> SegmentIndex
     {
-        let (key, buffer) = (keys.key(of: segment), IOBuffer(byteCount: Int(segment.indexByteCount)))
-        let count = try store.read(key, at: segment.byteCount, into: BufferSlice(buffer))
-        guard let index = SegmentIndex(decoding: [UInt8](copying: buffer.bytes(0..<count))),
-            index.nonce == segment.nonce, index.byteCount == segment.byteCount
-        else { throw damage(key, "the checksum or format of its index is wrong") }
-        return index
+        let key = keys.key(of: segment)
+        func read(_ byteCount: Int64) throws(ObjectStoreError) -> SegmentIndex? {
+            guard byteCount > 0, byteCount <= RemoteSegment.maximumIndexByteCount else { return nil }
+            let buffer = IOBuffer(byteCount: Int(byteCount))
+            let count = try store.read(key, at: segment.byteCount, into: BufferSlice(buffer))
+            let index = SegmentIndex(decoding: [UInt8](copying: buffer.bytes(0..<count)))
+            return index?.nonce == segment.nonce && index?.byteCount == segment.byteCount ? index : nil
+        }
+        if let index = try read(segment.indexByteCount) { return index }
+        // The index of a repaired object can be larger than the manifest says.
+        if let size = try store.listAll(prefix: key).first?.byteCount, size > segment.objectByteCount,
+            let index = try read(size - segment.byteCount)
+        {
+            return index
+        }
+        throw damage(key, "the checksum or format of its index is wrong")
+    }
+
+    /// The verified batches from the one that contains or follows `offset` to the end of its chunk.
+    /// - Returns: nil if no uploaded record follows.
+    public func batches(from offset: Offset, in manifest: RemoteManifest, _ keys: PartitionKeys)
+        throws(ObjectStoreError) -> [UInt8]?
+    {
+        for segment in manifest[manifest.index(containing: offset)...] {
+            let index = try index(of: segment, keys)
+            guard let chunk = index.chunks[index.chunkIndex(containing: offset)...].first else { continue }
+            let batches = try read(chunk, of: segment, keys)
+            let table = try table(of: batches, chunk, of: segment, keys)
+            let positions = table.batches(from: offset, byteCount: .max).positions
+            return [UInt8](copying: batches.bytes.extracting(positions))
+        }
+        return nil
     }
 
     /// Downloads the batches of a chunk.
@@ -186,6 +222,23 @@ public struct BucketReader: Sendable {
 }
 
 extension ObjectStore {
+    /// The objects of a partition that begin below `end`, as far as their keys describe them.
+    func segments(_ keys: PartitionKeys, below end: Offset = Offset(.max)) throws(ObjectStoreError)
+        -> [RemoteSegment]
+    {
+        var found: [RemoteSegment] = []
+        var continuation: String?
+        repeat {
+            let page = try list(prefix: keys.segmentPrefix, continuation: continuation)
+            for segment in page.objects.compactMap({ keys.segment(at: $0.key) }) {
+                if segment.startOffset >= end { return found }
+                found.append(segment)
+            }
+            continuation = page.continuation
+        } while continuation != nil
+        return found
+    }
+
     /// The keys in a folder that `versionName` has made, oldest first.
     func versions(in prefix: String) throws(ObjectStoreError) -> [String] {
         let length = prefix.utf8.count + versionName(0, 0).utf8.count

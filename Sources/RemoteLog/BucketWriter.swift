@@ -10,6 +10,8 @@ public struct BucketWriter: Sendable {
 
     public init(_ store: any ObjectStore) { self.store = store }
 
+    private var reader: BucketReader { BucketReader(store) }
+
     /// Verifies a local segment, and uploads its batches from `start` on. They count only once the result is
     /// committed.
     /// - Parameter pace: see `ObjectStore.put`.
@@ -17,29 +19,62 @@ public struct BucketWriter: Sendable {
         _ source: ClosedSegment, from start: Offset, to keys: PartitionKeys, leaderEpoch: LeaderEpoch,
         nonce: UInt64, chunkByteCount: Int, pace: (Int) -> Bool
     ) throws(ObjectStoreError) -> RemoteSegment {
-        let index: SegmentIndex
-        do {
-            index = try SegmentIndex(of: source, from: start, nonce: nonce, chunkByteCount: chunkByteCount)
-        } catch {
-            throw ObjectStoreError(.unreadableSource, "\(error)")
-        }
-        let (bytes, largest) = (index.encoded(), index.chunks.map(\.largestTimestamp).max() ?? Timestamp.none)
-        var segment = RemoteSegment(start..<source.offsets.upperBound, leaderEpoch: leaderEpoch, nonce: nonce)
-        segment.newestMilliseconds = largest > Timestamp.none ? largest.rawValue : source.createdMilliseconds
+        let offsets = start..<source.offsets.upperBound
+        let (index, batches) = try SegmentIndex.make(
+            of: [source], offsets, nonce: nonce, chunkByteCount: chunkByteCount)
+        let bytes = index.encoded()
+        var segment = RemoteSegment(offsets, leaderEpoch: leaderEpoch, nonce: nonce)
+        segment.newestMilliseconds = index.newestMilliseconds ?? source.createdMilliseconds
         segment.byteCount = index.byteCount
         segment.indexByteCount = Int64(bytes.count)
         segment.lastEpoch = source.lastEpoch
-        let positions = (source.byteCount - index.byteCount)..<source.byteCount
-        try store.put(keys.key(of: segment), [.file(source.file, positions), .bytes(bytes)], pace: pace)
+        try store.put(keys.key(of: segment), batches + [.bytes(bytes)], pace: pace)
         return segment
     }
 
-    // MARK: Descriptions
+    /// Writes a damaged object again from verified local segments. Its key and batches stay the same, so any
+    /// replica may do it, and nothing has to be committed.
+    /// - Throws: `damaged` if the local records are not those of the object.
+    public func repair(
+        _ segment: RemoteSegment, from sources: [ClosedSegment], _ keys: PartitionKeys, chunkByteCount: Int,
+        pace: (Int) -> Bool
+    ) throws(ObjectStoreError) {
+        let key = keys.key(of: segment)
+        var (index, batches) = try SegmentIndex.make(
+            of: sources, segment.startOffset..<segment.endOffset, nonce: segment.nonce,
+            chunkByteCount: chunkByteCount)
+        guard index.byteCount == segment.byteCount,
+            index.newestMilliseconds ?? segment.newestMilliseconds == segment.newestMilliseconds
+        else { throw ObjectStoreError(.damaged, "this replica does not have all batches of \(key)") }
+        // The log may have forgotten producers that the old index still has.
+        if let old = try? reader.index(of: segment, keys), old.chunks == index.chunks { index = old }
+        batches.append(.bytes(index.encoded()))
+        try store.put(key, batches, pace: pace)
+    }
 
-    /// Copies a committed manifest to the bucket, unless a later one is in it.
+    // MARK: Manifests
+
+    /// Copies a committed manifest to the bucket, unless an intact copy is in it.
+    /// - Throws: `refused` if the bucket is ahead of the manifest.
     public func publish(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError) {
-        let key = keys.manifestPrefix + versionName(manifest.generation, manifest.revision)
-        try replace(try checkOwnership(manifest, keys), with: manifest, at: key)
+        try publish(manifest, keys, over: try checkOwnership(manifest, keys))
+    }
+
+    private func publish(_ manifest: RemoteManifest, _ keys: PartitionKeys, over known: [String])
+        throws(ObjectStoreError)
+    {
+        if try isBucketAhead(of: manifest, keys, known) {
+            throw ObjectStoreError(
+                .refused,
+                "the bucket has a newer state of \(keys.segmentPrefix) than this cluster's metadata, as after "
+                    + "a start from an older disk, so nothing is uploaded or deleted; \(reclaimAdvice)")
+        }
+        try replace(known, with: manifest, at: keys.key(ofManifest: manifest))
+    }
+
+    /// Stores the result of `RemoteManifest.ending(at:)`, which only an operator may ask for.
+    public func publishShortened(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError) {
+        try store.put(keys.key(ofManifest: manifest), manifest.encoded())
     }
 
     /// - Returns: the keys of the partition's manifests.
@@ -48,20 +83,67 @@ public struct BucketWriter: Sendable {
     public func checkOwnership(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError)
         -> [String]
     {
-        guard let known = try ownManifests(manifest, keys) else {
+        let known = try store.versions(in: keys.manifestPrefix)
+        let foreign = keys.manifestPrefix + versionName(Int64(manifest.generation) + 1, 0)
+        guard known.allSatisfy({ $0 < foreign }) else {
             throw ObjectStoreError(
                 .refused,
                 "another cluster has restored \(keys.segmentPrefix) in \(store.url) and owns it now; "
-                    + "delete the topic here, or switch its tiering off, which leaves those objects alone")
+                    + reclaimAdvice)
         }
         return known
     }
 
+    private var reclaimAdvice: String { "'dmq restore \(store.url) --reclaim' continues from the bucket" }
+
+    /// Whether the bucket has a state that did not lead to this manifest. Revisions alone cannot tell,
+    /// because older metadata count through the same numbers again.
+    private func isBucketAhead(of manifest: RemoteManifest, _ keys: PartitionKeys, _ known: [String])
+        throws(ObjectStoreError) -> Bool
+    {
+        if let newest = known.last {
+            if newest > keys.key(ofManifest: manifest) { return true }
+            if let stored: RemoteManifest = try? reader.value(at: newest) {
+                return stored.generation == manifest.generation && !manifest.continues(stored)
+            }
+        }
+        return try SegmentCheck(store, keys).isAhead(of: manifest)
+    }
+
+    // MARK: Descriptions
+
     /// Stores the topics that a cluster has at an offset of its metadata log.
-    public func publish(_ description: ClusterDescription, at offset: Offset) throws(ObjectStoreError) {
+    /// - Parameter folders: all that the metadata name, including those of deleted topics.
+    /// - Throws: `refused` if the stored description is newer. Only it names the later topics.
+    public func publish(_ description: ClusterDescription, at offset: Offset, folders: Set<String>)
+        throws(ObjectStoreError)
+    {
         let prefix = ArchiveKeys(archive: description.archive).topicsPrefix
-        try replace(
-            try store.versions(in: prefix), with: description, at: prefix + versionName(0, offset.rawValue))
+        let (known, key) = (try store.versions(in: prefix), prefix + versionName(0, offset.rawValue))
+        if let newest = known.last, let stored: ClusterDescription = try? reader.value(at: newest) {
+            if stored.topics == description.topics, newest >= key { return }
+            if try hasUnknownTopic(stored, folders) || newest > key {
+                throw ObjectStoreError(
+                    .refused,
+                    "the bucket describes newer topics than this cluster's metadata; 'dmq restore "
+                        + "\(store.url) --reclaim --archive \(stored.archive)' continues from the bucket")
+            }
+        }
+        try replace(known, with: description, at: key)
+    }
+
+    private func hasUnknownTopic(_ stored: ClusterDescription, _ folders: Set<String>)
+        throws(ObjectStoreError) -> Bool
+    {
+        for topic in stored.topics {
+            // A restored topic has the folder of another ID, and is also in the archive that it came from.
+            guard let folder = topic.folder, !folders.contains(folder), folder.hasPrefix("\(topic.id)") else {
+                continue
+            }
+            let prefix = PartitionKeys(folder: folder, partition: 0).topicManifestPrefix
+            if try !store.listAll(prefix: prefix).isEmpty { return true }
+        }
+        return false
     }
 
     /// Stores the offsets that the leader of a partition of `__consumer_offsets` has at an offset of its log.
@@ -73,52 +155,54 @@ public struct BucketWriter: Sendable {
         try replace(try store.versions(in: prefix), with: offsets, at: key)
     }
 
+    /// Shows that the cluster of an archive runs.
+    public func publish(_ heartbeat: ClusterHeartbeat, archive: String) throws(ObjectStoreError) {
+        try store.put(ArchiveKeys(archive: archive).heartbeat, heartbeat.encoded())
+    }
+
+    /// Earlier versions go only when this one is known to be intact. A later version stays as it is.
     private func replace(_ known: [String], with value: some BucketFormat, at key: String)
         throws(ObjectStoreError)
     {
-        if known.allSatisfy({ $0 < key }) { try store.put(key, value.encoded()) }
+        guard known.allSatisfy({ $0 <= key }) else { return }
+        let bytes = value.encoded()
+        if known.last != key || (try? store.get(key, maximumByteCount: bytes.count)) != bytes {
+            try store.put(key, bytes)
+        }
         for old in known where old < key { try store.delete(old) }
-    }
-
-    /// The keys of a partition's manifests; nil if one is of a later generation.
-    private func ownManifests(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError)
-        -> [String]?
-    {
-        let known = try store.versions(in: keys.manifestPrefix)
-        let foreign = keys.manifestPrefix + versionName(Int64(manifest.generation) + 1, 0)
-        return known.allSatisfy { $0 < foreign } ? known : nil
     }
 
     // MARK: Deleting
 
-    /// Deletes the objects that `sweep` takes for garbage.
+    /// Deletes the objects that `sweep` takes for garbage, unless they may be the only copy of records.
     public func run(_ sweep: Sweep, _ keys: PartitionKeys) throws(ObjectStoreError) {
-        // Also finds out whether the objects are still this cluster's.
-        try publish(sweep.manifest, keys)
-        try deleteSegments(keys, below: sweep.endOffset, where: sweep.isGarbage)
+        let manifest = sweep.manifest
+        let known = try checkOwnership(manifest, keys)
+        var newest = manifest
+        // The leader may have published again during the grace period.
+        if let key = known.last, key > keys.key(ofManifest: manifest) {
+            newest = try reader.manifest(of: keys) ?? manifest
+        } else {
+            try publish(manifest, keys, over: known)
+        }
+        for object in try store.segments(keys, below: sweep.endOffset)
+        where sweep.isGarbage(object) && !newest.lists(object) {
+            let committed = manifest.segments(overlapping: object.startOffset..<object.endOffset)
+            let check = try SegmentCheck(store, keys, of: committed)
+            if committed.allSatisfy({ check.fault(in: $0, readsRecords: true) == nil }) {
+                try store.delete(keys.key(of: object))
+            }
+        }
     }
 
     /// Deletes all objects of a partition whose topic is deleted or no longer tiered.
-    /// - Returns: false, with nothing deleted, if they are not this cluster's.
+    /// - Returns: false, with nothing deleted, if they are not this cluster's, or newer than its metadata.
     public func purge(_ manifest: RemoteManifest, _ keys: PartitionKeys) throws(ObjectStoreError) -> Bool {
-        guard manifest.phase == .live, let known = try ownManifests(manifest, keys) else { return false }
+        guard manifest.phase == .live, !manifest.isReadOnly else { return false }
+        let known = try store.versions(in: keys.manifestPrefix)
+        if try isBucketAhead(of: manifest, keys, known) { return false }
         for key in known { try store.delete(key) }
-        try deleteSegments(keys, below: Offset(.max)) { _ in true }
+        for object in try store.segments(keys) { try store.delete(keys.key(of: object)) }
         return true
-    }
-
-    private func deleteSegments(
-        _ keys: PartitionKeys, below end: Offset, where isGarbage: (RemoteSegment) -> Bool
-    ) throws(ObjectStoreError) {
-        var continuation: String?
-        repeat {
-            let page = try store.list(prefix: keys.segmentPrefix, continuation: continuation)
-            for object in page.objects {
-                guard let segment = keys.segment(at: object.key) else { continue }
-                if segment.startOffset >= end { return }
-                if isGarbage(segment) { try store.delete(object.key) }
-            }
-            continuation = page.continuation
-        } while continuation != nil
     }
 }

@@ -38,12 +38,18 @@ public struct RemoteManifest: RandomAccessCollection, Sendable {
     public private(set) var endIndex = 0
     private var pages: [String: String] = [:]
 
+    /// The generation of a log that reads the objects of another cluster. It is below that of every owner.
+    public static let readOnlyGeneration: Int32 = -1
+
     private static let headName = "head"
     /// A commit rewrites one page, and each lane's image has an entry for each page.
     private static let pageLength = 32
     private static let characterCount = RemoteSegment.encodedByteCount / 3 * 4
 
-    public init() {}
+    public init(isReadOnly: Bool = false) { if isReadOnly { generation = Self.readOnlyGeneration } }
+
+    /// Whether the cluster neither writes nor deletes the objects.
+    public var isReadOnly: Bool { generation == Self.readOnlyGeneration }
 
     /// Takes constant time. Nil if the entries have no head.
     public init?(entries: [String: String]) {
@@ -78,6 +84,33 @@ public struct RemoteManifest: RandomAccessCollection, Sendable {
     /// The index of the first segment that ends after `offset`; `endIndex` if none does.
     public func index(containing offset: Offset) -> Int { firstIndex(inSuffix: { $0.endOffset > offset }) }
 
+    /// The segments that have some of these offsets.
+    public func segments(overlapping offsets: Range<Offset>) -> [RemoteSegment] {
+        Array(self[index(containing: offsets.lowerBound)...].prefix { $0.startOffset < offsets.upperBound })
+    }
+
+    /// Whether this upload is one of the segments.
+    public func lists(_ object: RemoteSegment) -> Bool {
+        let index = index(containing: object.startOffset)
+        return index < endIndex && self[index].nonce == object.nonce
+    }
+
+    /// Whether each segment of `other` is listed here, or was deleted. Segments are only appended and their
+    /// nonces are random, so the last one stands for all.
+    func continues(_ other: RemoteManifest) -> Bool {
+        other.last.map { $0.endOffset <= startOffset || lists($0) } ?? true
+    }
+
+    /// The next revision without the segments from an offset on, for a restore that has lost them.
+    public func ending(at offset: Offset) -> RemoteManifest? {
+        let change = RemoteLogChange(
+            .restore, startOffset: startOffset, generation: generation,
+            segments: filter { $0.endOffset <= offset })
+        guard var shorter = RemoteManifest().applying(change) else { return nil }
+        (shorter.phase, shorter.revision) = (.live, revision.addingSaturated(1))
+        return shorter
+    }
+
     // MARK: Changes
 
     /// The manifest after a change, or nil if its segments do not continue the log. Repeating a change has
@@ -88,13 +121,18 @@ public struct RemoteManifest: RandomAccessCollection, Sendable {
         }
         var next = self
         if change.kind != .update {
+            if phase == .live, let first = change.segments.first, first.startOffset < endOffset {
+                // A log that is restored again takes the bucket's segments in place of its own.
+                next.advanceStart(to: endOffset)
+                (next.startOffset, next.endOffset) = (first.startOffset, first.startOffset)
+            }
             next.generation = change.generation
             if phase != .restored { next.phase = change.kind == .restore ? .restoring : .restored }
             if let first = change.segments.first, first.startOffset > endOffset {
                 next.advanceStart(to: first.startOffset)
             }
         }
-        guard change.segments.last == last || next.append(change.segments) else { return nil }
+        guard change.segments.last == next.last || next.append(change.segments) else { return nil }
         next.advanceStart(to: change.startOffset)
         if next.head != head { next.revision += 1 }
         return next

@@ -21,30 +21,40 @@ extension RemoteManifest {
         }
         return Swift.max(endOffset, (kept ?? tail.active).offsets.lowerBound)
     }
+
+    /// The end of the segments whose local copies exceed local retention.
+    /// - Parameter start: the start of the local log.
+    public func evictableEnd(
+        from start: Offset, tailByteCount: Int64, _ limits: RetentionLimits, now: Timestamp
+    ) -> Offset {
+        let local = self[index(containing: start)...]
+        var later = limits.byteCount < 0 ? 0 : local.reduce(tailByteCount) { $0 + $1.byteCount }
+        let kept = local.first { segment in
+            later -= segment.byteCount
+            return !limits.deletes(
+                newestMilliseconds: segment.newestMilliseconds, laterByteCount: later, now: now)
+        }
+        return kept?.startOffset ?? endOffset
+    }
 }
 
 /// A search of a partition's objects for those that are not committed, and never can be.
 ///
-/// No clock takes part. The controller commits a segment only in the epoch of its upload and at the end of
-/// the log, and both only grow. The verdict therefore holds however old the manifest is.
+/// No clock takes part. The controller commits a segment only at the end of the log, which only grows. An
+/// object with offsets beyond that end always stays: if the metadata are older than the bucket, it is the
+/// only copy of its records.
 public struct Sweep: Sendable {
     let manifest: RemoteManifest
-    private let leaderEpoch: LeaderEpoch
     /// Objects from this offset on are not looked at.
     let endOffset: Offset
 
-    /// - Parameters:
-    ///   - manifest: as it was at some time in `leaderEpoch`.
-    ///   - isFull: false looks only below the log start offset.
-    public init(_ manifest: RemoteManifest, leaderEpoch: LeaderEpoch, isFull: Bool) {
+    /// - Parameter isFull: false looks only below the log start offset.
+    public init(_ manifest: RemoteManifest, isFull: Bool) {
         self.manifest = manifest
-        self.leaderEpoch = leaderEpoch
-        endOffset = isFull ? Offset(.max) : manifest.startOffset
+        endOffset = isFull ? manifest.endOffset : manifest.startOffset
     }
 
     func isGarbage(_ object: RemoteSegment) -> Bool {
-        guard object.startOffset < manifest.endOffset else { return object.leaderEpoch < leaderEpoch }
-        let index = manifest.index(containing: object.startOffset)
-        return index == manifest.endIndex || manifest[index].nonce != object.nonce
+        object.endOffset <= manifest.endOffset && !manifest.lists(object)
     }
 }

@@ -5,7 +5,9 @@
 //   list of aborted transactions:  producerID, firstOffset, lastOffset, lastStableOffset (8 each)
 //   list of bytes:                 a producer snapshot in Kafka's format
 
+internal import Base
 public import LogStorage
+internal import ObjectStore
 public import RecordFormat
 internal import SystemIO
 
@@ -53,26 +55,51 @@ extension SegmentIndex {
     /// The first chunk is smaller by this factor, so that a backfill gets its first records sooner.
     private static let firstChunkDivisor = 16
 
-    /// Reads and verifies a local segment, and indexes its batches from `start` on.
-    init(of source: ClosedSegment, from start: Offset, nonce: UInt64, chunkByteCount: Int) throws(LogError) {
-        self.init(nonce: nonce)
-        abortedTransactions = source.abortedTransactions
-        producers = source.producers
-        var chunks: [Chunk] = []
-        var chunk = Chunk(position: 0)
-        try source.forEachBatch { header, batch in
-            if header.lastOffset < start { return }
-            let limit = chunks.isEmpty ? chunkByteCount / Self.firstChunkDivisor : chunkByteCount
-            if chunk.byteCount > 0, chunk.byteCount + header.byteCount > limit {
-                chunks.append(chunk)
-                chunk = Chunk(position: chunk.position + Int64(chunk.byteCount))
+    /// Reads and verifies consecutive local segments, and indexes their batches with these offsets.
+    /// - Returns: also the ranges of the files that have those batches.
+    /// - Throws: `unreadableSource` if a segment is damaged.
+    static func make(
+        of sources: [ClosedSegment], _ offsets: Range<Offset>, nonce: UInt64, chunkByteCount: Int
+    )
+        throws(ObjectStoreError) -> (index: SegmentIndex, batches: [ObjectPart])
+    {
+        var (index, parts) = (SegmentIndex(nonce: nonce), [ObjectPart]())
+        index.abortedTransactions = Set(sources.flatMap(\.abortedTransactions))
+            .filter { $0.firstOffset < offsets.upperBound }.sorted { $0.lastOffset < $1.lastOffset }
+        index.producers = sources.last?.producers.filter { $0.lastDataOffset < offsets.upperBound } ?? []
+        for source in sources {
+            let before = index.byteCount
+            var position: Int64 = 0
+            do throws(LogError) {
+                try source.forEachBatch { header, batch in
+                    if header.lastOffset < offsets.lowerBound {
+                        position += Int64(header.byteCount)
+                    } else if header.baseOffset < offsets.upperBound {
+                        index.addBatch(header, batch, chunkByteCount: chunkByteCount)
+                    }
+                }
+            } catch {
+                throw ObjectStoreError(.unreadableSource, "\(error)")
             }
-            chunk.byteCount += header.byteCount
-            chunk.endOffset = header.nextOffset
-            chunk.largestTimestamp = max(chunk.largestTimestamp, header.maxTimestamp)
-            chunk.checksum = CRC32C.extended(chunk.checksum, with: batch.bytes)
+            parts.append(.file(source.file, position..<position + index.byteCount - before))
         }
-        self.chunks = chunk.byteCount > 0 ? chunks + [chunk] : chunks
+        return (index, parts)
+    }
+
+    private mutating func addBatch(_ header: RecordBatchHeader, _ batch: BufferSlice, chunkByteCount: Int) {
+        let limit = chunks.count == 1 ? chunkByteCount / Self.firstChunkDivisor : chunkByteCount
+        let fits = chunks.last.map { $0.byteCount + header.byteCount <= limit } ?? false
+        var chunk = fits ? chunks.removeLast() : Chunk(position: byteCount)
+        chunk.byteCount += header.byteCount
+        chunk.endOffset = header.nextOffset
+        chunk.largestTimestamp = max(chunk.largestTimestamp, header.maxTimestamp)
+        chunk.checksum = CRC32C.extended(chunk.checksum, with: batch.bytes)
+        chunks.append(chunk)
+    }
+
+    /// Nil if no record has a timestamp.
+    var newestMilliseconds: Int64? {
+        chunks.map(\.largestTimestamp).filter { $0 > Timestamp.none }.max()?.rawValue
     }
 }
 

@@ -21,6 +21,8 @@ public struct TieringMachine: Sendable {
         public var retention = RetentionLimits()
         public var uploads = true
         public var isRestoring = false
+        /// The restore leaves the objects to their owner.
+        public var restoresReadOnly = false
         /// Negative: never.
         public var rollMilliseconds: Int64 = -1
         /// For readers of deleted objects to finish.
@@ -102,6 +104,9 @@ public struct TieringMachine: Sendable {
     /// Has the records below `offset` deleted in both tiers.
     public mutating func deleteRecords(before offset: Offset) { requestedStart = max(requestedStart, offset) }
 
+    /// Has the manifest published again, because its copy in the bucket is in doubt.
+    public mutating func publishAgain() { published = nil }
+
     /// The steps that begin now.
     /// - Parameter milliseconds: of a monotonic clock.
     public mutating func takeSteps(
@@ -109,7 +114,7 @@ public struct TieringMachine: Sendable {
     ) -> [Step] {
         var due: [Step?]
         if policy.isRestoring {
-            due = [restoreStep(manifest)]
+            due = [restoreStep(manifest, policy)]
         } else if let manifest {
             if uploaded?.startOffset != manifest.endOffset { uploaded = nil }
             let start = max(manifest.retainedStart(with: tail, policy.retention, now: now), requestedStart)
@@ -117,7 +122,10 @@ public struct TieringMachine: Sendable {
             if uploaded != nil || start > manifest.startOffset {
                 due.append(commit(RemoteLogChange(startOffset: start, segments: uploaded.map { [$0] } ?? [])))
             }
-            if published?.revision != manifest.revision { due.append(.publish(manifest)) }
+            // Uploads and sweeps wait for a published manifest, so a read-only log does neither.
+            if published?.revision != manifest.revision, !manifest.isReadOnly {
+                due.append(.publish(manifest))
+            }
             if start <= manifest.endOffset { due.append(uploadStep(manifest, tail, policy, now)) }
         } else {
             // The metadata know the partition before the bucket does, so that no object can be forgotten.
@@ -161,15 +169,20 @@ public struct TieringMachine: Sendable {
 
     private func commit(_ change: RemoteLogChange) -> Step? { change == sentChange ? nil : .commit(change) }
 
-    private func restoreStep(_ manifest: RemoteManifest?) -> Step? {
-        if manifest?.phase == .restored { return nil }
+    private func restoreStep(_ known: RemoteManifest?, _ policy: Policy) -> Step? {
+        let manifest = known ?? RemoteManifest()
+        if manifest.phase == .restored { return nil }
         guard let source else { return .loadSource }
-        let rest = source[source.index(containing: manifest?.endOffset ?? .zero)...]
+        // A log that is restored again keeps its own segments, unless the bucket's reach further.
+        let isReplaced = manifest.phase == .live && source.endOffset > manifest.endOffset
+        let rest = source[source.index(containing: isReplaced ? .zero : manifest.endOffset)...]
+        let generation = max(source.generation + 1, manifest.generation)
         return commit(
             RemoteLogChange(
                 rest.count > Self.restoreLength ? .restore : .completeRestore,
                 startOffset: source.startOffset,
-                generation: source.generation + 1, segments: Array(rest.prefix(Self.restoreLength))))
+                generation: policy.restoresReadOnly ? RemoteManifest.readOnlyGeneration : generation,
+                segments: Array(rest.prefix(Self.restoreLength))))
     }
 
     private func uploadStep(_ manifest: RemoteManifest, _ tail: LogTail, _ policy: Policy, _ now: Timestamp)
@@ -188,7 +201,7 @@ public struct TieringMachine: Sendable {
     private mutating func sweepStep(_ policy: Policy, _ milliseconds: Int64) -> Step? {
         let isFull = milliseconds >= nextFullSweepMilliseconds
         if plannedSweep == nil, let published, isFull || published.startIndex > sweptIndex {
-            let sweep = Sweep(published, leaderEpoch: leaderEpoch, isFull: isFull)
+            let sweep = Sweep(published, isFull: isFull)
             plannedSweep = (sweep, milliseconds.addingSaturated(policy.graceMilliseconds))
             sweptIndex = published.startIndex
             if isFull { nextFullSweepMilliseconds = milliseconds.addingSaturated(policy.sweepMilliseconds) }

@@ -362,7 +362,7 @@ def changed_during_restore(site):
     restore_part(site)
     site.trim("events", 1)
     site.back_up()
-    assert "delete the topic first" in site.on_target("restore", site.backup, status=1)
+    assert "before it changed" in site.on_target("restore", site.backup, status=1)
 
 
 def refused_restore(site):

@@ -37,7 +37,7 @@ import Testing
             _ = commit(RemoteLogChange(startOffset: Offset(Int64(start))), to: &entries)
             guard step.isMultiple(of: 7) else { continue }
             let manifest = try #require(RemoteManifest(entries: entries))
-            sweeps.append(Sweep(manifest, leaderEpoch: LeaderEpoch(epoch), isFull: true))
+            sweeps.append(Sweep(manifest, isFull: true))
             #expect(Array(manifest) == list)
             #expect(Int(manifest.byteCount) == 3 * list.count)
             #expect(entries.count <= list.count / 32 + 3)

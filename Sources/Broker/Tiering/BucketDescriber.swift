@@ -23,8 +23,14 @@ final class BucketDescriber {
     private var writtenEnds: [Int32: Offset] = [:]
     private var runningGroupCount = 0
     private var nextGroupsMoment: UInt64 = 0
+    /// The archive that `topics` and `writtenEnds` refer to.
+    private var archive: String?
+    private var nextHeartbeatMoment: UInt64 = 0
+    /// They are called when no description is being written.
+    private var waiters: [() -> Void] = []
 
     private static let topicsOperation = "description of topics"
+    private static let heartbeatOperation = "heartbeat"
 
     init(_ core: LaneCore, _ storage: RemoteStorage) {
         self.core = core
@@ -39,12 +45,67 @@ final class BucketDescriber {
             hasChanges = true
         }
         folderCount = count
+        if archive != core.metadata.remoteLogs.archive {
+            archive = core.metadata.remoteLogs.archive
+            whenIdle { [self] in forgetWritten() }
+        }
+    }
+
+    /// Whether the bucket has the current topics, or needs no description.
+    var hasDescribedTopics: Bool {
+        core.metadata.remoteLogs.archive == nil || !(hasChanges || isWritingTopics)
+    }
+
+    /// Compares this lane's descriptions with the bucket, and writes those again that differ.
+    func verify(_ groups: GroupService, describesTopics: Bool, then: @escaping () -> Void) {
+        whenIdle { [self] in
+            forgetWritten()
+            if describesTopics { describeTopics(isInCharge: true) }
+            describeGroups(groups)
+            whenIdle(then)
+        }
+    }
+
+    private func forgetWritten() { (topics, hasChanges, writtenEnds, nextGroupsMoment) = (nil, true, [:], 0) }
+
+    private func whenIdle(_ body: @escaping () -> Void) {
+        waiters.append(body)
+        callWaiters()
+    }
+
+    private func callWaiters() {
+        while !isWritingTopics, runningGroupCount == 0, !waiters.isEmpty { waiters.removeFirst()() }
+    }
+
+    /// Drops the waiters, which hold this object.
+    func end() { waiters = [] }
+
+    func writeHeartbeat() {
+        guard core.lane.now >= nextHeartbeatMoment, let archive = core.metadata.remoteLogs.archive,
+            !core.metadata.remoteLogs.folders.isEmpty
+        else { return }
+        let interval = min(
+            core.settings[BrokerSettings.remoteDescribeMilliseconds],
+            ClusterHeartbeat.longestIntervalMilliseconds)
+        let heartbeat = ClusterHeartbeat(
+            writtenMilliseconds: core.lane.timeSource.wallClockMilliseconds(),
+            periodMilliseconds: interval.addingSaturated(core.settings[BrokerSettings.remoteTaskMilliseconds])
+        )
+        let next = core.lane.moment(afterMilliseconds: interval)
+        nextHeartbeatMoment = .max
+        storage.run(.upkeep, for: core.lane) {
+            try $0.writer.publish(heartbeat, archive: archive)
+        } then: { [self] result in
+            nextHeartbeatMoment = next
+            storage.failures.note(Self.heartbeatOperation, result, now: core.monotonicTime)
+        }
     }
 
     func describeTopics(isInCharge: Bool) {
         guard isInCharge else {
             (topics, hasChanges) = (nil, true)
             storage.failures.forget(Self.topicsOperation)
+            storage.failures.forget(Self.heartbeatOperation)
             return
         }
         guard hasChanges, !isWritingTopics, let archive = core.metadata.remoteLogs.archive else { return }
@@ -55,13 +116,17 @@ final class BucketDescriber {
             let description = ClusterDescription(
                 archive: archive, clusterID: clusterID, writtenMilliseconds: now,
                 topics: Self.topics(in: image, defaults))
-            if description.topics != written { try storage.writer.publish(description, at: offset) }
+            if description.topics != written {
+                let folders = Set(image.remoteLogs.logs.keys.map(\.folder))
+                try storage.writer.publish(description, at: offset, folders: folders)
+            }
             return description.topics
         } then: { [self] result in
             isWritingTopics = false
             topics = try? result.get()
             if topics == nil { hasChanges = true }
             storage.failures.note(Self.topicsOperation, result, now: core.monotonicTime)
+            callWaiters()
         }
     }
 
@@ -71,6 +136,9 @@ final class BucketDescriber {
         image.topics.sortedByName.compactMap { topic -> ClusterDescription.Topic? in
             guard !InternalTopics.contains(topic.name), let first = topic.partitions.first else { return nil }
             var settings = image.configurations[.topic(topic.name)]
+            // A restore of this cluster must not take over what it has only borrowed.
+            let manifest = CommittedLog(TopicPartition(topic: topic.name, partition: 0), image)?.manifest
+            if TieringRules.restoresReadOnly(settings) || manifest?.isReadOnly == true { return nil }
             let folder = image.remoteLogs.folders[topic.id] ?? TieringRules.restoredFolder(settings)
             settings[TopicSettings.remoteRestoreFolder.name] = nil
             // A cluster with other defaults would delete records that this one keeps.
@@ -114,6 +182,7 @@ final class BucketDescriber {
                 runningGroupCount -= 1
                 if isSettled, case .success = result { writtenEnds[number] = end }
                 storage.failures.note("description of groups", result, now: core.monotonicTime)
+                callWaiters()
             }
         }
     }

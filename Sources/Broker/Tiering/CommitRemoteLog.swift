@@ -55,7 +55,8 @@ struct CommitRemoteLog: BrokerCommand {
                 .staleBrokerEpoch, "broker \(body.brokerID) is not registered with that epoch")
         }
         if body.operation == Self.forgetOperation { return try forget(image) }
-        guard let kind = RemoteLogChange.Kind(rawValue: body.operation), body.generation >= 0,
+        guard let kind = RemoteLogChange.Kind(rawValue: body.operation),
+            body.generation >= RemoteManifest.readOnlyGeneration,
             let segments = RemoteSegment.decode(body.segments)
         else { throw CommandRefusal(.invalidRequest, "the operation or the segments are malformed") }
         guard let topic = image.topics[body.topicID],
@@ -70,14 +71,19 @@ struct CommitRemoteLog: BrokerCommand {
         let old = CommittedLog(id, image)?.manifest
         let change = RemoteLogChange(
             kind, startOffset: body.startOffset, generation: body.generation, segments: segments)
-        guard let new = (old ?? RemoteManifest()).applying(change) else {
+        // A partition that is added to a read-only topic must not write to the owner's folder either.
+        let first = CommittedLog(RemoteLogID(topicID: topic.id, partition: 0, folder: folder), image)
+        let empty = RemoteManifest(isReadOnly: first?.manifest.isReadOnly == true)
+        guard let new = (old ?? empty).applying(change) else {
             throw CommandRefusal(.offsetOutOfRange, "the segments do not continue the uploaded ones")
         }
         var records = Self.records(id, from: old, to: new)
         if image.remoteLogs.folders[topic.id] == nil {
             records.append(RemoteLogsImage.record(folder: folder, of: topic.id))
         }
-        if image.remoteLogs.archive == nil {
+        // After a reclaim the old archive may have greater keys than this cluster would write.
+        let isReclaim = kind != .update && old?.phase == .live && id.partition == 0
+        if isReclaim || image.remoteLogs.archive == nil, !new.isReadOnly {
             records.append(
                 RemoteLogsImage.record(archive: String(context.generator.next() | 1 << 63, radix: 16)))
         }

@@ -35,6 +35,8 @@ extension PartitionAssignment {
         let isRestoring = TieringRules.restoredFolder(image.configurations[.topic(partition.topic)]) != nil
         guard hasStorage || isRestoring || image.remoteLogs.folders[topicID] != nil else { return }
         var tier = RemoteTier(localRetention: localRetention)
+        // The replica's SegmentVerifier raises it.
+        tier.verifiedEndOffset = .zero
         if let manifest = CommittedLog(partition, image)?.manifest, manifest.phase == .live {
             tier.startOffset = manifest.startOffset
             tier.endOffset = manifest.endOffset

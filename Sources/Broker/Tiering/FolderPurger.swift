@@ -72,6 +72,11 @@ final class FolderPurger {
             count, core.lane.moment(afterMilliseconds: core.settings[BrokerSettings.remoteSweepMilliseconds])
         )
         if isOwn, count < Self.purgeCount { return }
+        // A described folder with objects that the metadata do not name would look like a newer topic.
+        guard isOwn || service.describer.hasDescribedTopics else {
+            progress[id]?.dueMoment = 0
+            return
+        }
         service.commit(CommitRemoteLog(nil, of: id, leaderEpoch: .none, core)) { [self] refusal in
             if refusal != nil { progress[id]?.dueMoment = 0 }
         }

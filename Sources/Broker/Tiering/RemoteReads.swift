@@ -87,14 +87,15 @@ final class RemoteReads {
         let manifest = source.log.manifest
         for number in manifest.index(containing: offset)..<manifest.endIndex {
             let segment = manifest[number]
-            guard let index = try value(index(of: segment, source, isReadAhead: false), source) else {
+            guard let index = try value(index(of: segment, source, isReadAhead: false), of: segment, source)
+            else {
                 return nil
             }
             let place = index.chunkIndex(containing: offset)
             // The topic was once compacted, and the segment ends with a gap.
             if place == index.chunks.count { continue }
             let state = chunk(place, of: segment, index, source, isReadAhead: false)
-            guard let chunk = try value(state, source) else { return nil }
+            guard let chunk = try value(state, of: segment, source) else { return nil }
             readAhead(from: place + 1, inSegment: number, source)
             let (positions, nextOffset) = chunk.table.batches(from: offset, byteCount: byteCount)
             guard isInMemory(Int64(positions.lowerBound)..<Int64(positions.upperBound), of: chunk) else {
@@ -131,14 +132,19 @@ final class RemoteReads {
     }
 
     /// While the store is unavailable a reader waits, as it does for a slow disk.
-    private func value<Value>(_ state: DownloadCache<Value>.State, _ source: Source) throws(ReplicaError)
+    private func value<Value>(
+        _ state: DownloadCache<Value>.State, of segment: RemoteSegment, _ source: Source
+    ) throws(ReplicaError)
         -> Value?
     {
         switch state {
         case .ready(let value): return value
-        case .failed(let error) where error.kind != .unavailable:
+        case .failed(let error):
+            let verifier = broker.service(TieringService.self).verifiers[source.partition]
+            verifier?.suspect(segment)
+            if error.kind == .unavailable, verifier?.isDamaged(segment) != true { return nil }
             throw .offline(source.partition, reason: "\(error)")
-        case .failed, .loading: return nil
+        case .loading: return nil
         }
     }
 

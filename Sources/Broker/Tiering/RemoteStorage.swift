@@ -12,7 +12,7 @@ internal import Transport
 /// rate limits and the current failures.
 final class RemoteStorage: ServiceThreads {
     /// Each has threads of its own, so that a backlog of one delays no other.
-    enum Purpose: Int, CaseIterable { case uploads, upkeep, reads, searches }
+    enum Purpose: Int, CaseIterable { case uploads, upkeep, reads, searches, checks }
 
     /// Runs `work`, then `then`, on another thread; false if they are not taken.
     typealias Submit =
@@ -38,7 +38,7 @@ final class RemoteStorage: ServiceThreads {
         let pools = Purpose.allCases.map { purpose in
             let setting =
                 switch purpose {
-                case .uploads: BrokerSettings.remoteCopierThreads
+                case .uploads, .checks: BrokerSettings.remoteCopierThreads
                 case .upkeep: BrokerSettings.remoteExpirationThreads
                 case .reads, .searches: BrokerSettings.remoteReaderThreads
                 }

@@ -78,22 +78,37 @@ final class TieredLeader {
             policy.graceMilliseconds = log.configuration.fileDeleteDelayMilliseconds
             policy.uploads = !values[TopicSettings.remoteCopyDisable]
             policy.isRestoring = !values[TopicSettings.remoteRestoreFolder].isEmpty
+            policy.restoresReadOnly = TieringRules.restoresReadOnly(
+                core.metadata.configurations[.topic(topic.name)])
             policy.rollMilliseconds = values[TopicSettings.remoteUploadMilliseconds]
             policy.sweepMilliseconds = core.settings[BrokerSettings.remoteSweepMilliseconds]
-            core.logs.evictSegments(of: log, core.coldReads.access)
             advance()
         }
     }
 
     func tick() {
         machine.tick()
-        if let log { core.logs.evictSegments(of: log, core.coldReads.access) }
         advance()
     }
 
     func deleteRecords(before offset: Offset) {
         machine.deleteRecords(before: offset)
         followMetadata()
+    }
+
+    /// Writes the manifest again if its copy in the bucket is damaged, missing or older.
+    func verifyManifest(then: @escaping () -> Void) {
+        guard isCurrent, !policy.isRestoring, let committed = CommittedLog(partition, core.metadata),
+            committed.manifest.phase == .live, !committed.manifest.isReadOnly
+        else { return then() }
+        service.storage.run(.upkeep, for: core.lane) {
+            try $0.writer.publish(committed.manifest, committed.keys)
+        } then: { [self] result in
+            // A later revision may have overtaken this one, so only the machine's attempt is reported.
+            if case .failure = result { machine.publishAgain() }
+            advance()
+            then()
+        }
     }
 
     func end() {
@@ -200,7 +215,13 @@ final class TieredLeader {
     private func finish(_ step: Step, _ result: Result<Outcome, ObjectStoreError>) {
         if case .success(let outcome) = result { machine.finish(step, outcome) } else { machine.fail(step) }
         guard isCurrent else { return }
-        service.storage.failures.note(name(step.activity), result, now: core.monotonicTime)
+        if case .upload(let start) = step, case .failure(let error) = result, error.kind == .unreadableSource
+        {
+            service.storage.failures.forget(name(.upload))
+            service.reportLocalDamage(in: partition, from: start, reason: error.description)
+        } else {
+            service.storage.failures.note(name(step.activity), result, now: core.monotonicTime)
+        }
         advance()
     }
 }

@@ -17,9 +17,11 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     let storage: RemoteStorage
     let reads: RemoteReads
     private unowned let broker: BrokerLane
-    private let describer: BucketDescriber
+    let describer: BucketDescriber
     private lazy var purger = FolderPurger(self)
     private var leaders: [TopicPartition: TieredLeader] = [:]
+    /// One for each tiered replica of this lane.
+    private(set) var verifiers: [TopicPartition: SegmentVerifier] = [:]
     /// The followers whose producer state is being downloaded.
     private var skipping: Set<TopicPartition> = []
     /// At most one for each partition and leader epoch.
@@ -66,6 +68,10 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     func roleChanged(_ change: RoleChange) {
         let partition = change.partition
         if leaders[partition]?.isCurrent == false { leaders.removeValue(forKey: partition)?.end() }
+        if !hasEnded, core.logs[partition]?.isTiered == true {
+            if verifiers[partition] == nil { verifiers[partition] = SegmentVerifier(partition, self) }
+            verifiers[partition]?.followMetadata()
+        }
         guard change.current == .leader, !hasEnded else { return }
         if leaders[partition] == nil { leaders[partition] = TieredLeader(partition, self) }
         leaders[partition]?.followMetadata()
@@ -76,6 +82,9 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         hasEnded = true
         for leader in leaders.values { leader.end() }
         leaders = [:]
+        for verifier in verifiers.values { verifier.end() }
+        verifiers = [:]
+        describer.end()
         waitingCommits.removeAll()
         reads.end()
     }
@@ -83,7 +92,8 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
     // MARK: Periodic work
 
     private func scheduleTick() {
-        guard !isTickDue, !leaders.isEmpty || core.metadata.remoteLogs.archive != nil else { return }
+        let image = core.metadata.remoteLogs
+        guard !isTickDue, !leaders.isEmpty || image.archive != nil || !image.logs.isEmpty else { return }
         isTickDue = true
         let period = core.settings[BrokerSettings.remoteTaskMilliseconds]
         _ = core.lane.schedule(at: core.lane.nextMoment(everyMilliseconds: period), self)
@@ -97,13 +107,69 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
             // A move to another lane is no change of roles.
             if leader.isCurrent { leader.tick() } else { leaders.removeValue(forKey: partition)?.end() }
         }
+        for (partition, verifier) in verifiers {
+            if verifier.isCurrent { verifier.tick() } else { verifiers.removeValue(forKey: partition)?.end() }
+        }
         describer.describeGroups(broker.service(GroupService.self))
         guard broker.index == 0 else { return }
         reads.trimCache()
-        // One broker does what the cluster needs once. Two that both think so do no harm.
-        let isInCharge = core.metadata.brokers.sorted.first(where: \.isActive)?.id == core.nodeID
         describer.describeTopics(isInCharge: isInCharge)
-        if isInCharge { purger.tick() }
+        guard isInCharge else { return }
+        describer.writeHeartbeat()
+        purger.tick()
+    }
+
+    /// One lane of one broker does what the cluster needs once. Two that both think so do no harm.
+    private var isInCharge: Bool {
+        broker.index == 0 && core.metadata.brokers.sorted.first(where: \.isActive)?.id == core.nodeID
+    }
+
+    // MARK: Damage
+
+    /// Checks the objects that this lane is responsible for, one partition at a time. It writes those again
+    /// that have a good copy, and health reports the others.
+    /// - Parameter then: called on this lane, unless the lane ends first.
+    func verifyBucket(then: @escaping () -> Void) {
+        describer.verify(broker.service(GroupService.self), describesTopics: isInCharge) { [self] in
+            verifyPartitions(Array(verifiers.keys)[...], then: then)
+        }
+    }
+
+    private func verifyPartitions(_ partitions: ArraySlice<TopicPartition>, then: @escaping () -> Void) {
+        if hasEnded { return }
+        // In a later turn, so that partitions without work do not deepen the stack.
+        core.lane.schedule(afterMilliseconds: 0) { [self] in
+            guard let partition = partitions.first else { return then() }
+            let next = { [self] in verifyPartitions(partitions.dropFirst(), then: then) }
+            guard let verifier = verifiers[partition] else { return next() }
+            verifier.scrub { [self] in
+                if let leader = leaders[partition] { leader.verifyManifest(then: next) } else { next() }
+            }
+        }
+    }
+
+    /// The number of segments in the bucket that this lane has found damaged, and not repaired.
+    var damagedSegmentCount: Int { verifiers.values.reduce(0) { $0 + $1.damagedCount } }
+
+    /// Downloads verified batches, from the one that contains or follows `offset` to the end of its chunk.
+    /// - Parameter then: called in a later turn of this lane; with nil if the bucket does not have them, or
+    ///   cannot be read.
+    func readCopy(of partition: TopicPartition, from offset: Offset, then: @escaping ([UInt8]?) -> Void) {
+        let committed = CommittedLog(partition, core.metadata)
+        storage.run(.reads, for: core.lane) { storage -> [UInt8]? in
+            guard let committed, committed.manifest.phase == .live else { return nil }
+            return try storage.reader.batches(from: offset, in: committed.manifest, committed.keys)
+        } then: { result in
+            then(try? result.get())
+        }
+    }
+
+    /// An upload or a repair of the bucket could not read the local records from `offset` on. That is no
+    /// failure of the store, and the caller tries again later.
+    func reportLocalDamage(in partition: TopicPartition, from offset: Offset, reason: String) {
+        core.logger.log(
+            .error, "local segment not readable for its upload",
+            [LogField("partition", partition), LogField("offset", offset), LogField("reason", reason)])
     }
 
     // MARK: Commits

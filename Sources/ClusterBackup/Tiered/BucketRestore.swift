@@ -10,6 +10,24 @@ import SystemIO
 /// Rebuilds topics, settings and group offsets from the bucket of tiered storage. The brokers take the
 /// segments over where they are, so records keep their offsets, and none is downloaded.
 public final class BucketRestore {
+    /// Who owns the objects afterwards.
+    public enum Mode: Sendable {
+        /// This cluster does, provided that the previous owner does not run any more.
+        case replaceLost
+        /// This cluster does, even if the previous owner runs.
+        case takeOver
+        /// The previous owner keeps them, and this cluster only reads them.
+        case readOnly
+        /// This cluster has the topics already, and continues them from the bucket's manifests.
+        case reclaim
+    }
+
+    public var mode = Mode.replaceLost
+    /// Restores a partition whose newest objects are missing, without their records.
+    public var allowsIncomplete = false
+    /// Lets a reclaim drop local records at offsets for which the bucket has records too.
+    public var discardsLocalRecords = false
+
     /// Of the tiered topics.
     public private(set) var partitions: [TieredPartition] = []
     public private(set) var topicCount = 0
@@ -44,11 +62,17 @@ public final class BucketRestore {
         let existing = try await admin.describeTopics().compactMapValues { try? $0.get() }
         // After a first run this cluster has an archive too. Its cluster ID may be that of the lost one.
         let own = bucket.archives.first { $0.topics.contains { existing[$0.name]?.id == $0.id } }
-        let archive = try bucket.archive(named: name, except: own?.archive, topics: topics, warn: warn)
+        let archive = try choose(name, own: own, topics: topics)
+        if mode == .replaceLost || mode == .reclaim {
+            let new = archive.topics.filter { existing[$0.name] == nil }
+            try checkOwnersAreLost(of: new, except: mode == .reclaim ? own ?? archive : own)
+        }
         var restored: [Archive.Topic] = []
         for topic in archive.topics {
             do {
-                if let found = existing[topic.name] {
+                if mode == .reclaim, let found = existing[topic.name] {
+                    try await reclaim(topic, found)
+                } else if let found = existing[topic.name] {
                     try await checkExisting(topic, id: found.id, own)
                 } else {
                     try await create(topic, target, defaults)
@@ -69,6 +93,31 @@ public final class BucketRestore {
             }
         }
         try await restoreGroups(of: archive)
+    }
+
+    private func choose(_ name: String?, own: Archive?, topics: [String]) throws -> Archive {
+        let others = bucket.archives.filter { $0.archive != own?.archive }
+        if name == nil, mode == .reclaim ? own == nil : mode == .takeOver && others.count > 1 {
+            throw CommandFailure(
+                "name the archive with --archive: \(others.map(\.summary).joined(separator: ", "))")
+        }
+        if mode == .reclaim {
+            return try bucket.archive(named: name ?? own?.archive, topics: topics, warn: warn)
+        }
+        return try bucket.archive(named: name, except: own?.archive, topics: topics, warn: warn)
+    }
+
+    /// Looks at every archive with these folders, because an earlier restore may have moved them.
+    private func checkOwnersAreLost(of topics: [Archive.Topic], except own: Archive?) throws {
+        let folders = NameSet(topics.compactMap(\.folder))
+        for archive in bucket.archives where archive.archive != own?.archive {
+            guard archive.topics.compactMap(\.folder).contains(where: { folders.contains($0) }),
+                try ArchiveLiveness(reader: bucket.reader, warn: warn).isRunning(archive)
+            else { continue }
+            throw CommandFailure(
+                "the cluster of the archive \(archive.summary) still runs, so nothing is restored; rehearse with "
+                    + "--read-only, name another archive with --archive, or end its uploads with --take-over")
+        }
     }
 
     private func complain(_ text: String) {
@@ -103,12 +152,73 @@ public final class BucketRestore {
         (0..<topic.partitionCount).map { TopicPartition(topic: topic.name, partition: $0) }
     }
 
+    /// The manifests of a topic. Segments that are missing or cut are reported.
+    /// - Throws: if the end of a partition is in doubt, and that is not allowed.
+    private func checkedManifests(of topic: Archive.Topic) throws -> [RemoteManifest] {
+        let sources = try topic.partitionKeys.compactMap { try RestoreSource(topic.name, $0, bucket) }
+        if mode != .readOnly, !allowsIncomplete, let doubt = sources.compactMap(\.doubt).first {
+            throw CommandFailure(
+                "\(doubt); if this is a copy of a bucket, complete it; --incomplete gives these records up, "
+                    + "and the partition continues before them")
+        }
+        for source in sources {
+            for fault in source.faults { complain(fault) }
+            if source.faults.isEmpty, let doubt = source.doubt { warn(doubt) }
+            if mode != .readOnly { try source.dropMissingEnd(bucket) }
+        }
+        return sources.map(\.manifest)
+    }
+
+    /// Has the brokers restore the folder of an existing topic again.
+    private func reclaim(_ topic: Archive.Topic, _ found: TopicDescription) async throws {
+        guard let folder = topic.folder, try await pendingFolder(of: topic) == nil else { return }
+        guard found.partitions.count >= topic.partitionCount else {
+            throw CommandFailure(
+                "it has \(topic.partitionCount) partitions in the bucket; add the others first")
+        }
+        let (places, stored) = (places(of: topic), try manifests(of: topic))
+        var uploaded: [TopicPartition: Offset] = [:]
+        for replica in try await admin.describeLogDirectories().found.flatMap(\.replicas) {
+            if let remote = replica.remote { uploaded[replica.partition] = remote.endOffset }
+        }
+        let served = try await client.offsets(places, .latest)
+        for (place, manifest) in zip(places, stored) where !discardsLocalRecords {
+            guard let start = uploaded[place], let end = served[place]?.offset else {
+                throw CommandFailure("the leader of \(place) does not report its uploads")
+            }
+            guard start < end, start < manifest?.endOffset ?? .zero else { continue }
+            throw CommandFailure(
+                "\(place) has local records from offset \(start) on, which may differ from those in the "
+                    + "bucket; save them with dmq backup, then add --discard-local")
+        }
+        if try checkedManifests(of: topic).isEmpty {
+            throw CommandFailure("the bucket has no manifest of it")
+        }
+        try await admin.alterSettings(of: .topic(topic.name), [(Self.folderSetting, .set(folder))])
+    }
+
+    /// The settings with which a topic uploads nothing, and deletes nothing in the bucket.
+    private static func readOnly(_ original: [String: String]) -> [String: String] {
+        var settings = original
+        guard let folder = settings[folderSetting] else {
+            settings[TopicSettings.remoteStorageEnable.name] = nil
+            return settings
+        }
+        settings[folderSetting] = "read-only:\(folder)"
+        settings[TopicSettings.remoteCopyDisable.name] = "true"
+        for limit in [TopicSettings.localRetentionMilliseconds, TopicSettings.localRetentionBytes] {
+            settings[limit.name] = String(TopicSettingValues.sameAsTotalRetention)
+        }
+        return settings
+    }
+
     private func create(_ topic: Archive.Topic, _ target: RestoreTarget, _ defaults: SettingValues)
         async throws
     {
-        let manifests = try manifests(of: topic).compactMap { $0 }
+        let manifests = try checkedManifests(of: topic)
         var settings = topic.settings
         settings[Self.folderSetting] = manifests.isEmpty ? nil : topic.folder
+        if mode == .readOnly { settings = Self.readOnly(settings) }
         // The lost cluster may have had higher defaults, and what retention deletes now is gone for good.
         let now = clock.wallClockMilliseconds()
         let age = now.subtractingSaturated(manifests.compactMap { $0.first?.newestMilliseconds }.min() ?? now)
@@ -131,9 +241,14 @@ public final class BucketRestore {
     ///   would delete its objects if it is the restored one.
     private func checkExisting(_ topic: Archive.Topic, id: TopicID, _ own: Archive?) async throws {
         if try manifests(of: topic).allSatisfy({ $0 == nil }) { return }
+        let isFrozen = try await setting(TopicSettings.remoteCopyDisable.name, of: topic) == "true"
+        if mode == .readOnly, isFrozen { return }
         let described = own?.topics.first { $0.id == id }?.folder
         let folder = try await pendingFolder(of: topic) ?? described
         if folder == topic.folder { return }
+        if folder == nil, isFrozen {
+            throw CommandFailure("it exists with its uploads stopped, as after --read-only")
+        }
         let isTiered =
             try await setting(TopicSettings.remoteStorageEnable.name, of: topic)?.lowercased() == "true"
         throw CommandFailure(
@@ -169,8 +284,19 @@ public final class BucketRestore {
             Pause().wait(nanoseconds: .nanoseconds(milliseconds: 200))
         }
         let places = places(of: topic)
-        let served = try await client.offsets(places, .latest)
-        for (place, manifest) in zip(places, try manifests(of: topic)) {
+        let stored = try manifests(of: topic)
+        var served = try await client.offsets(places, .latest)
+        // The leaders may not have heard of a reclaim yet.
+        let deadline = clock.monotonicNanoseconds().adding(milliseconds: client.configuration.apiMilliseconds)
+        while mode == .reclaim, clock.monotonicNanoseconds() < deadline,
+            zip(places, stored).contains(where: { served[$0]?.offset ?? .zero < $1?.endOffset ?? .zero })
+        {
+            Pause().wait(nanoseconds: .nanoseconds(milliseconds: 200))
+            served = try await client.offsets(places, .latest)
+        }
+        for (place, var manifest) in zip(places, stored) {
+            // The owner may have uploaded more since the brokers read the manifest.
+            if mode == .readOnly, let end = served[place]?.offset { manifest = manifest?.ending(at: end) }
             let found = TieredPartition(place, manifest ?? RemoteManifest())
             if let end = served[place]?.offset, end < found.endOffset {
                 complain("\(place) ends at \(end), but in the bucket at \(found.endOffset)")

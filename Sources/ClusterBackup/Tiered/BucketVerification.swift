@@ -69,27 +69,18 @@ public struct BucketVerification {
         _ place: TopicPartition, _ keys: PartitionKeys, _ manifest: RemoteManifest,
         _ progress: inout CopyProgress
     ) throws {
-        var sizes: [String: Int64] = [:]
-        for object in try bucket.store.listAll(prefix: keys.segmentPrefix) {
-            sizes[object.key] = object.byteCount
-        }
+        let check = try SegmentCheck(bucket.store, keys)
         let faults = Locked<[RemoteSegment: ObjectStoreError]>([:])
         var present: [RemoteSegment] = []
         for segment in manifest {
-            let key = keys.key(of: segment)
-            let size = sizes.removeValue(forKey: key)
-            if size == segment.objectByteCount {
-                present.append(segment)
-                continue
-            }
-            let text = size.map { "has \($0) bytes instead of \(segment.objectByteCount)" } ?? "is missing"
-            faults.withLock { $0[segment] = ObjectStoreError(.damaged, "\(key) \(text)") }
+            let fault = check.fault(in: segment, readsRecords: false)
+            if fault == nil { present.append(segment) } else { faults.withLock { $0[segment] = fault } }
         }
-        unlistedCount += sizes.count
+        unlistedCount += check.sizes.count - manifest.count { check.sizes[keys.key(of: $0)] != nil }
         for first in stride(from: 0, to: present.count, by: Self.threadCount) where readsRecords {
-            let (some, reader) = (Array(present[first...].prefix(Self.threadCount)), bucket.reader)
+            let some = Array(present[first...].prefix(Self.threadCount))
             WorkerThreads.forEach(some.count, threads: some.count, name: "verify") { index in
-                let fault = Self.fault(in: some[index], keys, reader)
+                let fault = check.fault(in: some[index], readsRecords: true)
                 faults.withLock { $0[some[index]] = fault }
             }
             for segment in some {
@@ -104,19 +95,6 @@ public struct BucketVerification {
         for (segment, fault) in found where segment.endOffset > start {
             try report(
                 fault, in: "\(place), offsets \(segment.startOffset) to \(segment.endOffset.rawValue - 1)")
-        }
-    }
-
-    private static func fault(in segment: RemoteSegment, _ keys: PartitionKeys, _ reader: BucketReader)
-        -> ObjectStoreError?
-    {
-        do throws(ObjectStoreError) {
-            for chunk in try reader.index(of: segment, keys).chunks {
-                _ = try reader.table(of: reader.read(chunk, of: segment, keys), chunk, of: segment, keys)
-            }
-            return nil
-        } catch {
-            return error
         }
     }
 }

@@ -68,7 +68,7 @@ public struct TieredBucket: Sendable {
 }
 
 extension ClusterDescription {
-    fileprivate var summary: String {
+    var summary: String {
         let time = CalendarTime.text(ofMilliseconds: writtenMilliseconds) ?? "an unknown time"
         return "\(archive) (cluster \(clusterID), \(counted(topics.count, "topic")) at \(time))"
     }

@@ -5,6 +5,7 @@ internal import RecordFormat
 /// The rules for the settings of tiered storage that depend on more than the new values.
 public enum TieringRules {
     private static let restoreKey = "dmq.remote.restore.folder"
+    private static let readOnlyPrefix = "read-only:"
     /// Generated names have 39 characters.
     private static let maximumFolderByteCount = 64
 
@@ -20,7 +21,13 @@ public enum TieringRules {
 
     /// The folder that a topic with these settings is still taking over, if any.
     public static func restoredFolder(_ settings: [String: String]) -> String? {
-        settings[restoreKey].flatMap { $0.isEmpty ? nil : $0 }
+        guard let value = settings[restoreKey], !value.isEmpty else { return nil }
+        return restoresReadOnly(settings) ? String(value.dropFirst(readOnlyPrefix.count)) : value
+    }
+
+    /// Whether the topic will only read that folder, which stays with its owner.
+    public static func restoresReadOnly(_ settings: [String: String]) -> Bool {
+        settings[restoreKey]?.hasPrefix(readOnlyPrefix) == true
     }
 
     /// The record that ends the restore of a topic.
@@ -34,7 +41,7 @@ public enum TieringRules {
     /// Refuses a folder that a new topic cannot take over. Two topics would delete each other's objects.
     public static func checkUnused(_ folder: String, _ image: MetadataImage) throws(CommandRefusal) {
         let isPlain = folder.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
-        guard isPlain, folder.utf8.count <= maximumFolderByteCount else {
+        guard isPlain, !folder.isEmpty, folder.utf8.count <= maximumFolderByteCount else {
             throw CommandRefusal(.invalidConfig, "\(restoreKey) is not the name of a folder; use dmq restore")
         }
         if image.remoteLogs.logs.keys.contains(where: { $0.folder == folder }) {
@@ -51,7 +58,9 @@ public enum TieringRules {
     ) throws(CommandRefusal) -> [MetadataRecord] {
         guard resource.type == .topic, let id = image.topics.id(named: resource.name) else { return [] }
         let old = image.configurations[resource]
-        guard restoredFolder(old) == restoredFolder(new) else {
+        // A topic may restore its own folder again, when the bucket is ahead of the metadata.
+        let isReclaim = restoredFolder(old) == nil && new[restoreKey] == image.remoteLogs.folders[id]
+        guard isReclaim || old[restoreKey, default: ""] == new[restoreKey, default: ""] else {
             throw CommandRefusal(.invalidConfig, "\(restoreKey) can only be set when a topic is created")
         }
         guard isTiered(old), !isTiered(new) else { return [] }

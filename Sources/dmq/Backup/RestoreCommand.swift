@@ -9,15 +9,27 @@ internal import TextFormats
 enum RestoreCommand {
     static let command = Subcommand(description: description) { command in
         guard let bucket = try TieredBucket(command.arguments[0], StoreArguments.settings(command)) else {
+            if let given = modes.first(where: { command.flag($0.flag) }) {
+                throw CommandFailure("--\(given.flag) needs the URL of tiered storage")
+            }
             return command.flag("check") ? try check(command) : try await restore(command)
         }
         return command.flag("check")
             ? try BucketCommand.verify(bucket, command) : try await restore(bucket, command)
     }
 
+    private static let modes: [(flag: String, mode: BucketRestore.Mode)] = [
+        ("read-only", .readOnly), ("take-over", .takeOver), ("reclaim", .reclaim),
+    ]
+
     private static func restore(_ bucket: TieredBucket, _ command: ParsedCommand) async throws -> Int32 {
-        try await ClientOptions.withOutput(command) { client, output in
+        let given = modes.filter { command.flag($0.flag) }
+        if given.count > 1 { throw CommandFailure("give only one of --read-only, --take-over and --reclaim") }
+        return try await ClientOptions.withOutput(command) { client, output in
             let restore = BucketRestore(bucket, client, ProgressLine().observer)
+            restore.mode = given.first?.mode ?? .replaceLost
+            restore.allowsIncomplete = command.flag("incomplete")
+            restore.discardsLocalRecords = command.flag("discard-local")
             try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
             try BucketCommand.list(restore.partitions, asJSON: false, output)
             try output.line(
@@ -70,7 +82,12 @@ enum RestoreCommand {
         options: ClientOptions.all + StoreArguments.all + [
             BackupCommand.topicOption, BucketCommand.archiveOption,
             CommandOption("check", .flag, summary: "only read the backup and verify its checksums"),
-            CommandOption("incomplete", .flag, summary: "also restore a backup whose last run did not end"),
+            CommandOption(
+                "incomplete", .flag, summary: "also an unfinished backup, or a bucket without its end"),
+            CommandOption("read-only", .flag, summary: "rehearse: the bucket stays with its cluster"),
+            CommandOption("take-over", .flag, summary: "take tiered topics from a cluster that still runs"),
+            CommandOption("reclaim", .flag, summary: "continue this cluster's own topics from the bucket"),
+            CommandOption("discard-local", .flag, summary: "with --reclaim: drop conflicting local records"),
             CommandOption(
                 "all-records", .flag, summary: "also records that retention or trimming had deleted"),
         ],
@@ -87,7 +104,7 @@ enum RestoreCommand {
                 + "committed offsets, quotas and settings of brokers stay as they are. Do not write to a "
                 + "topic while it is restored. An interrupted command continues when it is run again.",
             "Records of a backup get new offsets. Groups continue with the same record as before.",
-            "Records in tiered storage keep their offsets. The cluster takes their objects over, and one "
-                + "that still uses them cannot upload any more: rehearse with a copy of the bucket.",
+            "Records in tiered storage keep their offsets. The cluster takes their objects over, unless "
+                + "their cluster still runs. Rehearse with --read-only.",
         ])
 }

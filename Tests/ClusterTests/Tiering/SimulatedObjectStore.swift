@@ -21,16 +21,25 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     var objects: [String: [UInt8]] = [:] { didSet { changeCount += 1 } }
     private(set) var changeCount = 0
     var isDown = false
+    /// Reads of these objects fail until they are written again.
+    var unreadable: Set<String> = []
+    /// The first object that was written to each folder.
+    private(set) var firstVersions: [String: (key: String, bytes: [UInt8])] = [:]
     /// Planted bugs.
     var trustsStatus = false
     var ignoresDeletions = false
     private unowned let simulation: ClusterSimulation
-    private var usedKeys: Set<String> = []
+    /// The first batch header of each segment that was ever written.
+    private var firstHeaders: [String: [UInt8]] = [:]
 
     private static let pageLength = 7
     private static let failure = ObjectStoreError(.unavailable, "the simulated store fails")
 
     init(_ simulation: ClusterSimulation) { self.simulation = simulation }
+
+    static func folder(of key: String) -> String {
+        key.split(separator: "/").dropLast().joined(separator: "/") + "/"
+    }
 
     func keys(_ prefix: String) -> [String] { objects.keys.filter { $0.hasPrefix(prefix) }.sorted() }
 
@@ -55,9 +64,6 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
     }
 
     func put(_ key: String, _ parts: [ObjectPart], pace: (Int) -> Bool) throws(ObjectStoreError) {
-        if key.hasPrefix("segments/"), !usedKeys.insert(key).inserted {
-            simulation.fail("\(key) is used twice")
-        }
         var bytes: [UInt8] = []
         for part in parts {
             switch part {
@@ -70,12 +76,19 @@ final class SimulatedObjectStore: ObjectStore, @unchecked Sendable {
             }
         }
         guard pace(bytes.count) else { throw ObjectStoreError(.cancelled, key) }
+        // Only a repair writes a segment again.
+        let header = Array(bytes.prefix(RecordBatchHeader.byteCount))
+        if key.hasPrefix("segments/"), firstHeaders.updateValue(header, forKey: key) ?? header != header {
+            simulation.fail("\(key) is used twice")
+        }
         try change(key, to: bytes)
+        unreadable.remove(key)
+        if firstVersions[Self.folder(of: key)] == nil { firstVersions[Self.folder(of: key)] = (key, bytes) }
     }
 
     func get(_ key: String, maximumByteCount: Int) throws(ObjectStoreError) -> [UInt8] {
         let fault = drawFault(.get)
-        guard fault == nil || fault == .errorInBody else { throw Self.failure }
+        guard fault == nil || fault == .errorInBody, !unreadable.contains(key) else { throw Self.failure }
         guard let bytes = objects[key] else { throw ObjectStoreError(.notFound, "\(key) does not exist") }
         return fault == nil ? bytes : [UInt8](repeating: UInt8(ascii: "<"), count: bytes.count)
     }

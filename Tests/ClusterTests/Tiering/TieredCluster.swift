@@ -101,12 +101,20 @@ final class TieredCluster: @unchecked Sendable {
             guard evictsEarly, node.leader(of: partition) != nil else { continue }
             var configuration = log.configuration
             configuration.remoteTier?.endOffset = log.highWatermark
+            configuration.remoteTier?.verifiedEndOffset = log.highWatermark
             log.updateConfiguration(configuration)
         }
     }
 
     private var committedKeys: [String] {
         logs.compactMap { $0 }.flatMap { log in log.manifest.map(log.keys.key(of:)) }
+    }
+
+    /// Other objects stay until the committed end has passed them.
+    private func isBelowEnd(_ key: String) -> Bool {
+        !logs.compactMap { $0 }.contains {
+            $0.keys.segment(at: key)?.endOffset ?? .zero > $0.manifest.endOffset
+        }
     }
 
     /// Runs the simulation until a condition holds.
@@ -131,7 +139,8 @@ final class TieredCluster: @unchecked Sendable {
             }
         }
         try wait("leftovers are deleted") {
-            Set(store.keys("segments/")) == Set(committedKeys) && store.keys("manifests/").count == logs.count
+            Set(store.keys("segments/").filter(isBelowEnd)) == Set(committedKeys)
+                && store.keys("manifests/").count == logs.count
         }
         try epilogue(self)
     }

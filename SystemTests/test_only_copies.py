@@ -1,0 +1,261 @@
+"""Tiering, backup and restore keep the only copy of records when their input is older or incomplete."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness import AUTHORIZER, Broker
+from rest_client import TIMEOUT_SECONDS, Rest, eventually
+
+QUICK = {
+    "dmq.lanes": 1,
+    "dmq.remote.describe.interval.ms": 100,
+    "dmq.remote.upload.interval.ms": 100,
+    "dmq.remote.sweep.interval.ms": 100,
+    "remote.log.manager.task.interval.ms": 50,
+    "log.segment.delete.delay.ms": 0,
+    "log.cleaner.backoff.ms": 50,
+    "offsets.topic.num.partitions": 1,
+}
+
+
+class Node:
+    """A cluster of one node. All nodes of a test share a bucket and a backup folder."""
+
+    def __init__(self, system, settings=None):
+        self.system, self.data = system, system.new_path("data")
+        self.bucket, self.backup = system.folder / "bucket", system.folder / "backup"
+        self.bucket.mkdir(exist_ok=True)
+        self.url = f"file://{self.bucket}"
+        self.start(settings)
+
+    def start(self, settings=None):
+        log = self.system.new_path("broker.log")
+        own = {**QUICK, "dmq.remote.storage.url": self.url, **(settings or {})}
+        self.broker = Broker(self.system.start_broker(own, self.data, log), log)
+
+    def dmq(self, *words, status=0, text=""):
+        command = [str(word) for word in (self.system.dmq, *words, "-b", self.broker.address)]
+        done = subprocess.run(
+            command, input=text, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False
+        )
+        assert status in (None, done.returncode), done.stdout + done.stderr
+        return done.stdout + ("" if words[0] == "consume" else done.stderr)
+
+    def create(self, topic="events"):
+        self.dmq("topic", "create", topic, "-c", "remote.storage.enable=true", "-c", "local.retention.ms=1")
+
+    def write(self, values, topic="events"):
+        for value in values:
+            self.dmq("produce", topic, text=f"{value}\n")
+
+    def upload(self, values, topic="events"):
+        """Each letter becomes a segment that is only in the bucket."""
+
+        def is_done():
+            found = json.loads(self.dmq("topic", "describe", topic, "--offsets", "--json"))
+            end = found["partitions"][0]["nextOffset"]
+            listed = self.system.run(
+                self.system.dmq, "bucket", "verify", self.url, "--quick", "--json"
+            ).output
+            return found["tiers"][0]["localStartOffset"] == end and re.search(
+                f'"{topic}".*"nextOffset":{end},', listed
+            )
+
+        for value in values:
+            self.write(value, topic)
+            eventually(is_done)
+
+    def read(self, topic="events"):
+        return "".join(self.dmq("consume", topic, "--exit").split())
+
+    def await_health(self, text):
+        eventually(lambda: text in " ".join(self.dmq("cluster", "health", status=None).split()))
+
+    def objects(self, folder="segments"):
+        return sorted(self.bucket.glob(f"{folder}/*/*/*"))
+
+    def snapshot(self):
+        self.broker.stop()
+        shutil.copytree(self.data, f"{self.data}-before")
+        self.start()
+
+    def roll_back(self):
+        self.broker.kill()
+        shutil.rmtree(self.data)
+        shutil.move(f"{self.data}-before", self.data)
+        self.start()
+
+    def content(self):
+        return json.loads((self.backup / "content.json").read_text().splitlines()[1])
+
+
+@pytest.fixture
+def node(system):
+    return Node(system)
+
+
+def test_an_older_disk_leaves_the_bucket_alone_until_it_is_reclaimed(node):
+    node.create()
+    node.upload("a")
+    node.snapshot()
+    node.upload("bc")
+    node.create("later")
+    node.upload("z", "later")
+    before = node.objects()
+    node.roll_back()
+    node.write("x")
+    # The metadata log grows past the offset of the newer description.
+    node.dmq("topic", "create", "wide", "-p", 40)
+    assert node.objects() == before
+    node.await_health("--reclaim")
+    assert node.read() == "ax"
+    assert "--discard-local" in node.dmq("restore", node.url, "--reclaim", "-t", "events", status=1)
+    assert node.objects() == before
+    node.dmq("restore", node.url, "--reclaim", "--discard-local")
+    node.upload("d")
+    assert (node.read(), node.read("later")) == ("abcd", "z")
+    node.await_health("all is well")
+
+
+def test_a_running_cluster_keeps_its_topics_unless_they_are_taken_and_gets_them_back(system, node):
+    node.create()
+    node.upload("ab")
+    # A longer interval gives a busy machine more time for the next heartbeat.
+    node.broker.stop()
+    node.start({"dmq.remote.describe.interval.ms": 1500})
+    other = Node(system)
+    assert "still runs, so nothing" in other.dmq("restore", node.url, status=1)
+
+    def state():
+        return node.objects() + node.objects("manifests") + list(node.bucket.glob("clusters/*"))
+
+    before = state()
+    for _ in range(2):
+        other.dmq("restore", node.url, "--read-only")
+    other.write("x")
+    assert other.read() == "abx"
+    other.dmq("topic", "alter", "events", "-p", 2)
+    other.await_health("all is well")
+    other.dmq("topic", "delete", "events")
+    # The folder is free again once the purge has ended.
+    eventually(lambda: "1 topic and" in other.dmq("restore", node.url, "--read-only", status=None))
+    assert state() == before
+
+    taker = Node(system)
+    manifests = node.objects("manifests")
+    taker.dmq("restore", node.url, "--take-over")
+    eventually(lambda: node.objects("manifests") != manifests)
+    node.write("c")
+    node.await_health("another cluster has restored")
+    node.dmq("restore", node.url, "--reclaim")
+    node.upload("d")
+    taker.await_health("another cluster has restored")
+    assert node.read() == "abcd"
+    node.await_health("all is well")
+
+
+def test_a_restore_reports_missing_objects_and_a_backup_leaves_its_topic_alone(system, node):
+    node.create()
+    node.upload("a")
+    node.dmq("backup", node.backup)
+    older = {path: path.read_bytes() for path in node.objects("manifests")[-1:]}
+    node.upload("bcd")
+    node.dmq("backup", system.folder / "later")
+    node.broker.kill()
+    for heartbeat in node.bucket.glob("clusters/*/heartbeat"):
+        heartbeat.unlink()
+    new = Node(system)
+
+    def swap_manifests(others):
+        present = {path: path.read_bytes() for path in node.objects("manifests")}
+        for path in present:
+            path.unlink()
+        for path, content in others.items():
+            path.write_bytes(content)
+        return present
+
+    newest = swap_manifests(older)
+    assert "has segments after offset 1" in new.dmq("restore", node.url, status=1)
+    swap_manifests(newest)
+    last = node.objects()[-1]
+    last.unlink()
+    assert f"{last.name} is missing" in new.dmq("restore", node.url, status=1)
+    assert "offsets 3 to 3" in new.dmq("restore", node.url, "--incomplete", status=1)
+    assert "events is skipped" in new.dmq("restore", node.backup)
+    report = new.dmq("restore", system.folder / "later", status=1)
+    assert "only the backup has events-0 from offset 3" in report and "delete" not in report
+    new.upload("e")
+    assert new.read() == "abce"
+
+
+def test_a_backup_without_its_content_file_is_not_overwritten(node):
+    node.write("a")
+    node.dmq("backup", node.backup)
+    node.dmq("topic", "delete", "events")
+    (node.backup / "content.json").unlink()
+    assert "no content.json" in node.dmq("backup", node.backup, status=1)
+    assert list(node.backup.glob("records/events/*/0.log"))
+
+
+def test_a_backup_keeps_offsets_and_permissions_that_the_cluster_cannot_show(system):
+    node = Node(system, {**AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
+    node.write("a")
+    node.dmq("consume", "events", "--group", "readers", "-n", 1)
+    Rest(node.broker.address).allow("other", "Describe", "Topic", "secrets")
+    node.dmq("config", "set", "--broker", "all", "log.retention.ms=-1")
+    node.dmq("backup", node.backup)
+    before = node.content()
+    node.broker.stop()
+    node.start()
+    node.dmq("backup", node.backup)
+    node.dmq("topic", "delete", "events")
+    node.dmq("config", "set", "--broker", "all", "log.retention.ms=1")
+    node.dmq("backup", node.backup)
+    fields = ["commits", "acls", "brokerSettings"]
+    assert [field for field in fields if before[field] and node.content()[field] == before[field]] == fields
+
+
+def test_a_backup_keeps_its_records_when_the_log_start_goes_back(system, node):
+    node.write("abc")
+    node.dmq("backup", node.backup)
+    node.dmq("topic", "trim", "events:0", "--before-offset", 1)
+    node.snapshot()
+    node.dmq("topic", "trim", "events:0", "--before-offset", 2)
+    node.dmq("backup", node.backup)
+    node.roll_back()
+    node.dmq("backup", node.backup, status=1)
+    new = Node(system)
+    new.dmq("restore", *node.backup.glob("earlier-*"), "--all-records")
+    assert new.read() == "abc"
+
+
+def test_a_backup_keeps_its_records_when_a_topic_without_compaction_has_gaps(node):
+    node.dmq("topic", "create", "events", "-c", "segment.ms=1", "-c", "min.cleanable.dirty.ratio=0")
+    node.dmq("produce", "events", "--key", "k", text="a\n")
+    node.dmq("backup", node.backup)
+    node.dmq("config", "set", "--topic", "events", "cleanup.policy=compact")
+
+    def has_gap():
+        node.dmq("produce", "events", "--key", "k", text="b\n")
+        return "a" not in node.read()
+
+    eventually(has_gap)
+    node.dmq("config", "set", "--topic", "events", "cleanup.policy=delete")
+    assert "restores the earlier records" in node.dmq("backup", node.backup, status=1)
+
+
+def test_pruning_does_not_take_a_damaged_batch_for_an_old_one(node):
+    node.write("abc")
+    node.dmq("backup", node.backup)
+    node.dmq("topic", "trim", "events:0", "--before-offset", 1)
+    (file,) = node.backup.glob("records/events/*/0.log")
+    content = bytearray(file.read_bytes())
+    content[len(content) // 3 + 7] ^= 1
+    file.write_bytes(content)
+    reports = [node.dmq("backup", node.backup, "--prune", "1ms", status=None) for _ in range(2)]
+    assert "is damaged" in reports[1]
+    assert file.read_bytes() == content
