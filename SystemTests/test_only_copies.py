@@ -12,6 +12,7 @@ from rest_client import TIMEOUT_SECONDS, Rest, eventually
 
 QUICK = {
     "dmq.lanes": 1,
+    "group.initial.rebalance.delay.ms": 0,
     "dmq.remote.describe.interval.ms": 100,
     "dmq.remote.upload.interval.ms": 100,
     "dmq.remote.sweep.interval.ms": 100,
@@ -98,7 +99,8 @@ def node(system):
     return Node(system)
 
 
-def test_an_older_disk_leaves_the_bucket_alone_until_it_is_reclaimed(node):
+@pytest.mark.parametrize("local", ["x", "xxy"])
+def test_an_older_disk_leaves_the_bucket_alone_until_it_is_reclaimed(node, local):
     node.create()
     node.upload("a")
     node.snapshot()
@@ -107,17 +109,21 @@ def test_an_older_disk_leaves_the_bucket_alone_until_it_is_reclaimed(node):
     node.upload("z", "later")
     before = node.objects()
     node.roll_back()
-    node.write("x")
+    node.dmq("config", "set", "--topic", "events", "local.retention.ms=-2")
+    node.write(local)
     # The metadata log grows past the offset of the newer description.
     node.dmq("topic", "create", "wide", "-p", 40)
     assert node.objects() == before
     node.await_health("--reclaim")
-    assert node.read() == "ax"
+    assert node.read() == f"a{local}"
     assert "--discard-local" in node.dmq("restore", node.url, "--reclaim", "-t", "events", status=1)
     assert node.objects() == before
     node.dmq("restore", node.url, "--reclaim", "--discard-local")
+    kept = node.read()
+    assert kept in ("abc", f"abc{local[2:]}")
+    node.dmq("config", "set", "--topic", "events", "local.retention.ms=1")
     node.upload("d")
-    assert (node.read(), node.read("later")) == ("abcd", "z")
+    assert (node.read(), node.read("later")) == (f"{kept}d", "z")
     node.await_health("all is well")
 
 

@@ -418,8 +418,8 @@ def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_s
 
 @pytest.mark.release
 def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(system):
-    old = Cluster(system)
-    old.create()
+    old = Cluster(system, 3)
+    old.create("-r", 3)
     written = old.write(10)
     await_manifests(system, old.await_eviction())
     new = Cluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
@@ -430,3 +430,8 @@ def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(syst
     eventually(lambda: "another cluster has restored" in old.dmq("cluster", "health", status=None))
     assert Rest(old.address).get("storage/usage/events/tiers")["tiers"][0]["localStartOffset"] == 10
     assert (old.read(10), new.read(0)) == (tail, written)
+    old.dmq("restore", URL, "--reclaim", "--discard-local")
+    later = old.write(3)
+    old.await_eviction()
+    assert old.read(0) == written + later
+    eventually(lambda: "all is well" in old.dmq("cluster", "health", status=None))

@@ -201,11 +201,14 @@ public final class BackupRun {
                     BackupContent.Partition(number: number, next: firstOffset))
             }
             let settings = try await Admin(sharingTimeoutOf: client).describeSettings(of: .topic(topic.name))
-            content.topics[place].settings = Self.changed(settings)
+            // Compaction may have been switched off since the previous run.
+            let before = content.topics[place].settings.first { $0.name == "cleanup.policy" }?.value ?? ""
             let policy = settings.first { $0.name == "cleanup.policy" }?.value ?? ""
-            if policy.lowercased().split(whereSeparator: { !$0.isLetter }).contains("compact") {
+            if "\(before),\(policy)".lowercased().split(whereSeparator: { !$0.isLetter }).contains("compact")
+            {
                 compactedTopics.insert(topic.name)
             }
+            content.topics[place].settings = Self.changed(settings)
             tombstoneMilliseconds[topic.name] =
                 settings.first { $0.name == "delete.retention.ms" }?.value.flatMap { Int64($0) } ?? .max
         }

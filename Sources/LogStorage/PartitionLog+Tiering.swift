@@ -13,7 +13,7 @@ extension PartitionLog {
         isTiered = configuration.remoteTier != nil
         // Fails only for a log that is out of use.
         if let tier = configuration.remoteTier {
-            try? advanceLogStart(to: min(tier.startOffset, highWatermark))
+            try? advanceLogStart(to: min(max(tier.startOffset, tier.restoredEndOffset), highWatermark))
         }
         updateEarliestOffset()
     }

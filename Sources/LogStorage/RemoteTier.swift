@@ -9,6 +9,8 @@ public struct RemoteTier: Sendable, Equatable {
     public var endOffset = Offset.zero
     /// Local retention also stops here: this replica has not verified the objects of later records.
     public var verifiedEndOffset = Offset(.max)
+    /// A restore has brought the records below it. Local ones at those offsets may be of another history.
+    public var restoredEndOffset = Offset.zero
     /// The leader epoch of the last uploaded record.
     public var lastEpoch = LeaderEpoch.none
     public var localRetention: RetentionLimits

@@ -133,6 +133,7 @@ public struct RemoteManifest: RandomAccessCollection, Sendable {
             }
         }
         guard change.segments.last == next.last || next.append(change.segments) else { return nil }
+        if change.kind != .update, !change.segments.isEmpty { next.restoredEndOffset = next.endOffset }
         next.advanceStart(to: change.startOffset)
         if next.head != head { next.revision += 1 }
         return next
@@ -141,7 +142,7 @@ public struct RemoteManifest: RandomAccessCollection, Sendable {
     /// The manifest once all partitions of its topic are restored.
     public func endingRestore() -> RemoteManifest {
         var next = self
-        (next.phase, next.restoredEndOffset) = (.live, endOffset)
+        next.phase = .live
         next.revision += 1
         return next
     }

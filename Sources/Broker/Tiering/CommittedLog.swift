@@ -40,6 +40,7 @@ extension PartitionAssignment {
         if let manifest = CommittedLog(partition, image)?.manifest, manifest.phase == .live {
             tier.startOffset = manifest.startOffset
             tier.endOffset = manifest.endOffset
+            tier.restoredEndOffset = manifest.restoredEndOffset
             tier.lastEpoch = manifest.last?.lastEpoch ?? .none
         }
         settings.remoteTier = tier
