@@ -198,6 +198,23 @@ def test_a_restore_reports_missing_objects_and_a_backup_leaves_its_topic_alone(s
     assert new.read() == "abce"
 
 
+def test_damaged_objects_are_repaired_before_their_local_copies_are_evicted(node):
+    node.dmq("topic", "create", "events", "-c", "remote.storage.enable=true")
+    for count, value in enumerate("abcde", 1):
+        node.write(value)
+        eventually(lambda count=count: len(node.objects()) == count)
+    missing, cut, flipped, replaced, intact = node.objects()
+    missing.unlink()
+    cut.write_bytes(cut.read_bytes()[:-9])
+    flipped.write_bytes(flipped.read_bytes().replace(b"c", b"b"))
+    replaced.write_bytes(intact.read_bytes())
+    node.dmq("config", "set", "--topic", "events", "local.retention.ms=1")
+    node.upload("f")
+    assert node.system.run(node.system.dmq, "bucket", "verify", node.url).status == 0
+    assert node.read() == "abcdef"
+    node.await_health("all is well")
+
+
 def test_a_backup_without_its_content_file_is_not_overwritten(node):
     node.write("a")
     node.dmq("backup", node.backup)

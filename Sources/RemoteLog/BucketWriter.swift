@@ -66,8 +66,9 @@ public struct BucketWriter: Sendable {
         if try isBucketAhead(of: manifest, keys, known) {
             throw ObjectStoreError(
                 .refused,
-                "the bucket has a newer state of \(keys.segmentPrefix) than this cluster's metadata, as after "
-                    + "a start from an older disk, so nothing is uploaded or deleted; \(reclaimAdvice)")
+                "the bucket has a newer state of \(keys.segmentPrefix) than this cluster's metadata, "
+                    + "as after a start from an older disk, so nothing is uploaded or deleted; "
+                    + reclaimAdvice)
         }
         try replace(known, with: manifest, at: keys.key(ofManifest: manifest))
     }

@@ -223,8 +223,9 @@ final class SegmentVerifier {
             let others = damaged.count > 1 ? " and \(damaged.count - 1) more segments" : ""
             failure = ObjectStoreError(
                 .damaged,
-                "offsets \(segment.startOffset) to \(segment.endOffset.rawValue - 1)\(others) are damaged in the "
-                    + "bucket, and not repaired: \(fault); put the object back from a version or a copy of the bucket"
+                "offsets \(segment.startOffset) to \(segment.endOffset.rawValue - 1)\(others) are "
+                    + "damaged in the bucket, and not repaired: \(fault); put the object back from "
+                    + "a version or a copy of the bucket"
             )
         }
         let result: Result<Void, ObjectStoreError> = failure.map { .failure($0) } ?? .success(())

@@ -10,7 +10,7 @@ import SystemIO
 /// Rebuilds topics, settings and group offsets from the bucket of tiered storage. The brokers take the
 /// segments over where they are, so records keep their offsets, and none is downloaded.
 public final class BucketRestore {
-    /// Who owns the objects afterwards.
+    /// Which cluster owns the objects afterwards.
     public enum Mode: Sendable {
         /// This cluster does, provided that the previous owner does not run any more.
         case replaceLost
@@ -115,8 +115,9 @@ public final class BucketRestore {
                 try ArchiveLiveness(reader: bucket.reader, warn: warn).isRunning(archive)
             else { continue }
             throw CommandFailure(
-                "the cluster of the archive \(archive.summary) still runs, so nothing is restored; rehearse with "
-                    + "--read-only, name another archive with --archive, or end its uploads with --take-over")
+                "the cluster of the archive \(archive.summary) still runs, so nothing is restored; "
+                    + "rehearse with --read-only, name another archive with --archive, "
+                    + "or end its uploads with --take-over")
         }
     }
 
