@@ -418,15 +418,21 @@ def test_a_broker_whose_store_has_been_replaced_keeps_its_records(system, mock_s
 
 @pytest.mark.release
 def test_a_cluster_whose_topic_was_restored_elsewhere_keeps_its_new_records(system):
-    old = Cluster(system)
-    old.create()
+    old = Cluster(system, 3)
+    old.create("-r", 3)
     written = old.write(10)
     await_manifests(system, old.await_eviction())
     new = Cluster(system, settings={"dmq.remote.sweep.interval.ms": 200})
-    new.dmq("restore", URL)
+    new.dmq("restore", URL, "--take-over")
     written += new.write(5)
     new.await_eviction()
     tail = old.write(10)
     eventually(lambda: "another cluster has restored" in old.dmq("cluster", "health", status=None))
     assert Rest(old.address).get("storage/usage/events/tiers")["tiers"][0]["localStartOffset"] == 10
     assert (old.read(10), new.read(0)) == (tail, written)
+    old.dmq("restore", URL, "--reclaim", "--discard-local")
+    later = old.write(3)
+    old.await_eviction()
+    # Local records beyond the end of the bucket stay if their leader epoch fits.
+    assert old.read(0) in (written + later, written + tail[5:] + later)
+    eventually(lambda: "all is well" in old.dmq("cluster", "health", status=None))

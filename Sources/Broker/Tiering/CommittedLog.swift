@@ -35,9 +35,12 @@ extension PartitionAssignment {
         let isRestoring = TieringRules.restoredFolder(image.configurations[.topic(partition.topic)]) != nil
         guard hasStorage || isRestoring || image.remoteLogs.folders[topicID] != nil else { return }
         var tier = RemoteTier(localRetention: localRetention)
+        // The replica's SegmentVerifier raises it.
+        tier.verifiedEndOffset = .zero
         if let manifest = CommittedLog(partition, image)?.manifest, manifest.phase == .live {
             tier.startOffset = manifest.startOffset
             tier.endOffset = manifest.endOffset
+            tier.restoredEndOffset = manifest.restoredEndOffset
             tier.lastEpoch = manifest.last?.lastEpoch ?? .none
         }
         settings.remoteTier = tier
