@@ -49,6 +49,11 @@ struct ClusterExamination {
         }
         let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
         facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
+        var question = DescribeConfigsRequest(resources: [])
+        question.unknownTaggedFields = [UnreadableSettingsQuestionField.make()]
+        let unreadable = UnreadableSettingsField.text(
+            in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
+        if let finding = Finding.ofUnreadableSettings(unreadable) { facts.blockers.append(finding) }
         let visible = try call.describable(topics: survey.topics)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }

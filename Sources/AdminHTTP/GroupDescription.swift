@@ -1,7 +1,8 @@
 internal import KafkaProtocol
 internal import RecordFormat
 
-/// A group with its members, as its coordinator describes it.
+/// A group with its members, as its coordinator describes it. Topics that the caller may not describe are
+/// left out.
 struct GroupDescription {
     struct Member {
         let id: String
@@ -9,7 +10,7 @@ struct GroupDescription {
         let clientID: String
         let host: String
         /// The partitions that it reads; empty if the members do not use the consumer protocol.
-        let partitions: [TopicPartition]
+        var partitions: [TopicPartition]
         /// The partitions that it will read once the others have released them (KIP-848); nil in classic
         /// groups.
         var target: [TopicPartition]?
@@ -23,7 +24,7 @@ struct GroupDescription {
     let state: String
     /// Grows with each change of members or topics (KIP-848); nil in classic groups.
     let epoch: Int32?
-    let members: [Member]
+    private(set) var members: [Member]
 
     /// Whether members still release partitions to each other.
     var isReconciling: Bool {
@@ -69,30 +70,29 @@ struct GroupDescription {
     private static func consumerGroup(
         _ id: String, _ call: Call
     ) throws(RequestRefusal) -> GroupDescription? {
-        let response = try call.askCoordinator(
-            of: id, ConsumerGroupDescribeRequest(groupIDs: [id]), version: 0
-        ) { $0.groups.first?.errorCode }
+        var request = ConsumerGroupDescribeRequest(groupIDs: [id])
+        request.unknownTaggedFields = [VisibleTopicsOnlyField.make()]
+        let response = try call.askCoordinator(of: id, request, version: 0) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode) else { return nil }
         // From a coordinator of Kafka that has this protocol switched off.
         if found.errorCode == .unsupportedVersion { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
-        try checkMayDescribe(
-            found.members.flatMap(\.assignment.topicPartitions).map(\.topicName), of: id, call)
-        return GroupDescription(
+        return try GroupDescription(
             type: "consumer", protocolType: "consumer", state: found.groupState, epoch: found.groupEpoch,
             members: found.members.map { member in
                 Member(
                     id: member.memberID, instanceID: member.instanceID, clientID: member.clientID,
                     host: member.clientHost, partitions: partitions(member.assignment),
                     target: partitions(member.targetAssignment))
-            })
+            }
+        ).visible(to: call)
     }
 
     /// Nil if there is no share group with this ID.
     static func shareGroup(_ id: String, _ call: Call) throws(RequestRefusal) -> GroupDescription? {
-        let response = try call.askCoordinator(
-            of: id, ShareGroupDescribeRequest(groupIDs: [id]), version: 1
-        ) { $0.groups.first?.errorCode }
+        var request = ShareGroupDescribeRequest(groupIDs: [id])
+        request.unknownTaggedFields = [VisibleTopicsOnlyField.make()]
+        let response = try call.askCoordinator(of: id, request, version: 1) { $0.groups.first?.errorCode }
         guard let found = response.groups.first, !isAbsence(found.errorCode),
             found.errorCode != .unsupportedVersion
         else { return nil }
@@ -104,18 +104,22 @@ struct GroupDescription {
                     topic.partitions.map { TopicPartition(topic: topic.topicName, partition: $0) }
                 })
         }
-        try checkMayDescribe(members.flatMap(\.partitions).map(\.topic), of: id, call)
-        return GroupDescription(
+        return try GroupDescription(
             type: shareType, protocolType: shareType, state: found.groupState, epoch: found.groupEpoch,
-            members: members)
+            members: members
+        ).visible(to: call)
     }
 
-    private static func checkMayDescribe(_ topics: [String], of id: String, _ call: Call)
-        throws(RequestRefusal)
-    {
-        if try call.describable(topics: topics) != NameSet(topics) {
-            throw RequestRefusal(.topicAuthorizationFailed, nil, subject: "group \(id)")
+    /// Another broker answers with the rights of this node, and no broker filters a classic assignment.
+    private func visible(to call: Call) throws(RequestRefusal) -> GroupDescription {
+        let shown = try call.describable(
+            topics: members.flatMap { $0.partitions + ($0.target ?? []) }.map(\.topic))
+        var group = self
+        for place in members.indices {
+            group.members[place].partitions.removeAll { !shown.contains($0.topic) }
+            group.members[place].target?.removeAll { !shown.contains($0.topic) }
         }
+        return group
     }
 
     private static func classicGroup(
@@ -128,7 +132,7 @@ struct GroupDescription {
         guard let found = response.groups.first, !isAbsence(found.errorCode), found.groupState != "Dead"
         else { return nil }
         try RequestRefusal.check(found.errorCode, found.errorMessage, subject: "group \(id)")
-        return GroupDescription(
+        return try GroupDescription(
             type: "classic", protocolType: found.protocolType, state: found.groupState, epoch: nil,
             members: found.members.map { member in
                 let assignment = try? ConsumerProtocolAssignment(
@@ -139,7 +143,8 @@ struct GroupDescription {
                     partitions: (assignment?.assignedPartitions ?? []).flatMap { topic in
                         topic.partitions.map { TopicPartition(topic: topic.topic, partition: $0) }
                     })
-            })
+            }
+        ).visible(to: call)
     }
 }
 

@@ -35,6 +35,9 @@ public struct MirrorImage: Equatable, Sendable {
         case phase
         /// The metadata offset of the last change of the mirror or its topics.
         case revision
+        /// The source's metadata offset when settings or ACLs were last copied; `Int64.max` once the source
+        /// has gone back behind it.
+        case sourceOffset = "source.metadata.offset"
     }
 
     /// What operators have asked of the whole mirror.
@@ -45,6 +48,8 @@ public struct MirrorImage: Equatable, Sendable {
     }
 
     public static let clientPrefix = "client."
+    /// The client property that names a file on the brokers, which has all other properties.
+    public static let fileProperty = "dmq.properties.file"
 
     public let name: String
     public var values: [String: String]
@@ -64,7 +69,8 @@ public struct MirrorImage: Equatable, Sendable {
 
     /// -1 for a mirror that is not stored yet.
     public var revision: Int64 { number(.revision) ?? -1 }
-    public var phase: Phase { self[.phase].flatMap { Phase(rawValue: $0) } ?? .following }
+    /// A phase of a later release changes nothing in this cluster.
+    public var phase: Phase { self[.phase].map { Phase(rawValue: $0) ?? .paused } ?? .following }
 
     /// They may contain secrets.
     public var clientProperties: [String: String] {

@@ -27,8 +27,13 @@ public struct MirrorControl: Sendable {
     }
 
     /// The options that hand the properties for TLS and SASL to the brokers.
-    public static func options(_ properties: ClientProperties) -> [ManageMirrorRequest.Option] {
-        properties.securityValues.map { .init(name: MirrorImage.clientPrefix + $0.key, value: $0.value) }
+    /// - Parameter file: the path of a file on the brokers, which they read in place of stored properties.
+    public static func options(_ properties: ClientProperties, file: String? = nil) -> [ManageMirrorRequest
+        .Option]
+    {
+        var values = properties.securityValues
+        values[MirrorImage.fileProperty] = file
+        return values.map { .init(name: MirrorImage.clientPrefix + $0.key, value: $0.value) }
     }
 
     /// - Returns: the status afterwards; nil if the mirror does not exist then.

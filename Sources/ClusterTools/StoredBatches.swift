@@ -92,6 +92,13 @@ struct StoredBatches {
         try file.sync(.full)
         let digits = "\(first)"
         let path = "\(directory)/\(String(repeating: "0", count: 20 - digits.count))\(digits).log"
+        if try files.attributes(of: path) != nil {
+            // It may be the only copy of what an earlier mirror of this name has cut off.
+            let earlier = "\(directory)/before-\(SystemClock().wallClockMilliseconds())"
+            try Self.makeFolder(earlier)
+            try files.rename(path, to: earlier + path.dropFirst(directory.count))
+            try files.openDirectory(earlier).sync()
+        }
         try files.rename(unfinished, to: path)
         try files.openDirectory(directory).sync()
         return path

@@ -39,22 +39,10 @@ public struct ClientProperties: Sendable {
 
     mutating func parse(_ bytes: [UInt8], path: String) throws(ClientError) {
         do throws(JavaPropertiesError) {
-            for entry in try JavaProperties(parsing: bytes, allowsRepetition: true).entries {
-                values[Self.asUTF8(entry.key)] = Self.asUTF8(entry.value)
-            }
+            values.merge(try JavaProperties(parsing: bytes, allowsRepetition: true).valuesAsUTF8) { $1 }
         } catch {
             throw .configuration(setting: "the file of client properties", value: path, reason: "\(error)")
         }
-    }
-
-    /// Property files are read byte by byte as characters, and most editors save UTF-8.
-    private static func asUTF8(_ text: String) -> String {
-        var bytes: [UInt8] = []
-        for scalar in text.unicodeScalars {
-            guard scalar.value < 0x100 else { return text }
-            bytes.append(UInt8(truncatingIfNeeded: scalar.value))
-        }
-        return String(validating: bytes, as: UTF8.self) ?? text
     }
 
     /// Takes `NAME=VALUE`.

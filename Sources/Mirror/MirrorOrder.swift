@@ -188,7 +188,11 @@ public struct MirrorOrder: Sendable {
             if phase == .following { change.values += topic.withoutStops }
             if !change.values.isEmpty { changes.append(change) }
         }
-        return view.update(changes, phase: phase)
+        var update = view.update(changes, phase: phase)
+        if phase == .following, view.mirror.number(.sourceOffset) == RollbackWatch.rolledBack {
+            update.values.append(.init(name: MirrorImage.Key.sourceOffset.rawValue, value: nil))
+        }
+        return update
     }
 
     private func delete(_ view: MirrorView) throws(MirrorFailure) -> UpdateMirrorRequest {

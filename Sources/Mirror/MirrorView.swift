@@ -33,7 +33,7 @@ extension MirrorImage {
     }
 
     /// Each cluster keeps its own `__*`.
-    fileprivate var topicFilter: NameFilter {
+    var topicFilter: NameFilter {
         NameFilter(included: list(.topics), excluded: list(.excludedTopics) + ["__*"])
     }
 

@@ -83,23 +83,32 @@ public struct PartitionCopy: Sendable {
         }
         if highWatermark >= end { shorterSince = nil }
         do throws(RecordBatchError) {
-            if let first = try Self.wholeBatch(in: records, at: 0) { return try takeBatches(records, first) }
+            if let first = try Self.wholeBatch(in: records, at: 0) {
+                return try takeBatches(records, first, highWatermark)
+            }
         } catch {
             guard case .unsupportedMagic = error else {
                 return .retry("the source sends a damaged batch: \(error)")
             }
             return .stop("offset \(fetchOffset) has a message format from before Kafka 0.11")
         }
-        if case .skipping(let start) = phase, highWatermark <= start { return .restart(at: start) }
+        if case .skipping(let start) = phase, highWatermark <= start {
+            return highWatermark == start
+                ? .restart(at: start) : .retry("the source ends before its log start")
+        }
         // A new leader may not know yet how much is committed.
         if phase == .comparing, highWatermark < end { phase = .probing }
         return .none
     }
 
-    private mutating func takeBatches(_ records: RawSpan, _ first: RecordBatchHeader) throws(RecordBatchError)
+    private mutating func takeBatches(_ records: RawSpan, _ first: RecordBatchHeader, _ highWatermark: Offset)
+        throws(RecordBatchError)
         -> Step
     {
         if case .skipping(let start) = phase {
+            if first.baseOffset < end, last != nil {
+                return .stop("the source has diverged: it has other records at offset \(end - 1)")
+            }
             if first.baseOffset != end { return .restart(at: min(first.baseOffset, start)) }
             phase = .copying
         }
@@ -108,6 +117,10 @@ public struct PartitionCopy: Sendable {
         while let header = try Self.wholeBatch(in: records, at: position) {
             position += header.byteCount
             if header.baseOffset >= end {
+                // The checksum does not cover the base offset.
+                if header.baseOffset > newest?.nextOffset ?? end, header.nextOffset > highWatermark {
+                    return .retry("the source sends a batch beyond its end, at offset \(header.baseOffset)")
+                }
                 // If the last batch has not come, compaction has removed it.
                 phase = .copying
                 if let gapLimit, let gapEnd = header.gapEnd(after: newest?.nextOffset ?? end),
@@ -133,6 +146,21 @@ public struct PartitionCopy: Sendable {
         }
         guard let newest else { return .none }
         return .append(start..<position, last: newest, recordCount: recordCount)
+    }
+
+    /// The first batch with a wrong checksum among those that the copy lacks.
+    public func firstDamage(in records: RawSpan) -> (position: Int, reason: String)? {
+        var position = 0
+        while let header = try? Self.wholeBatch(in: records, at: position) {
+            let batch = records.extracting(position..<position + header.byteCount)
+            if header.nextOffset > end, RecordBatch.checksum(of: batch) != header.crc {
+                return (
+                    position, "the source has a damaged batch at offset \(header.baseOffset); repair it there"
+                )
+            }
+            position += header.byteCount
+        }
+        return nil
     }
 
     /// The header of the batch at a position; nil at the end, where a response may have a part of a batch.

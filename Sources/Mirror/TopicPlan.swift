@@ -9,8 +9,8 @@ public struct TopicPlan: Sendable {
     /// One for each topic, so that a refused one holds up no other.
     public private(set) var updates: [UpdateMirrorRequest] = []
     public var problems: [String] = []
-    public private(set) var notes: [String] = []
-    private let view: MirrorView
+    public var notes: [String] = []
+    let view: MirrorView
 
     /// The settings that decide which records a topic keeps and accepts. They follow even where the source's
     /// topic has them from its brokers.
@@ -26,6 +26,12 @@ public struct TopicPlan: Sendable {
             "compression.lz4.level",
             "compression.zstd.level", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
         ]
+    /// A new topic gets these if the source does not tell its own. The copy's log start still follows.
+    private static let keepingSettings = [
+        ("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1"),
+    ]
+    /// Notes with this prefix are also logged, and shown by a promotion.
+    public static let warningPrefix = "warning: "
     /// `configSource` of a value that is set for the topic.
     private static let topicSource: Int8 = 1
 
@@ -53,7 +59,7 @@ public struct TopicPlan: Sendable {
         now: Timestamp, defaults: (String) -> String?
     ) {
         if settings == nil {
-            notes.append("the source does not tell settings; topics have this cluster's defaults")
+            notes.append("the source does not tell settings; topics keep all records that it has")
         }
         let results = NameDictionary((settings?.results ?? []).map { ($0.resourceName, $0) }) { first, _ in
             first
@@ -68,7 +74,11 @@ public struct TopicPlan: Sendable {
             }
             var change = own?.change() ?? UpdateMirrorRequest.Topic(name: name)
             if let result = results[name], result.errorCode == .none {
-                change.settings = Self.differences(result, metadata.configurations[.topic(name)], defaults)
+                // A stopped copy may have the only intact records, which a shorter retention would delete.
+                if own?.withoutStops.isEmpty != false {
+                    change.settings = Self.differences(
+                        result, metadata.configurations[.topic(name)], defaults)
+                }
             } else if settings != nil {
                 // With this cluster's retention, a new topic might delete what the source keeps.
                 unread.append("\(name) (\(results[name]?.errorCode.name ?? "no answer"))")
@@ -79,6 +89,10 @@ public struct TopicPlan: Sendable {
                     view.mirror.name, stage: view.mirror.phase == .promoting ? .draining : .following,
                     sourceID: original.id)
                 change.set(.since, "\(now)")
+                let told = (results[name]?.configs ?? []).filter { $0.value != nil }.map(\.name)
+                change.settings += Self.keepingSettings.filter { !told.contains($0.0) }.map {
+                    .init(name: $0, value: $1)
+                }
             }
             change.partitionCount = Int32(clamping: original.partitionCount)
             if original.partitionCount > own?.numbers.count ?? 0 || !change.settings.isEmpty {
@@ -99,7 +113,7 @@ public struct TopicPlan: Sendable {
         _ defaults: (String) -> String?
     ) -> [UpdateMirrorRequest.Setting] {
         var changes: [UpdateMirrorRequest.Setting] = []
-        for setting in result.configs where followedSettings.contains(setting.name) {
+        for setting in result.configs where followedSettings.contains(setting.name) && setting.value != nil {
             let isNeeded =
                 setting.configSource == topicSource
                 || (essentialSettings.contains(setting.name) && setting.value != defaults(setting.name))
@@ -109,9 +123,37 @@ public struct TopicPlan: Sendable {
         return changes
     }
 
+    /// The mirror's topics, with those that the plan creates.
+    public var topicNames: [String] {
+        NameSet(view.topics.map(\.name) + updates.flatMap(\.topics).map(\.name)).sorted()
+    }
+
     /// Adds the changes of ACLs. They come first, so that a new topic is never without its rules.
-    public mutating func addRules(_ source: DescribeACLsResponse, _ metadata: MetadataImage) {
+    public mutating func addRules(
+        _ rules: DescribeACLsResponse, _ source: SourceView, _ metadata: MetadataImage
+    ) {
         let new = updates.flatMap(\.topics).map(\.name)
-        if let update = RulePlan(view, adding: new, metadata).update(source) { updates.insert(update, at: 0) }
+        guard var update = RulePlan(view, adding: new, metadata).update(rules) else { return }
+        if !update.removedRules.isEmpty, let doubt = doubt(about: rules, source) {
+            problems.append(
+                "\(doubt), so the copied ACLs stay; if they are revoked, remove them here with dmq acl remove"
+            )
+            update.removedRules = []
+            if update.addedRules.isEmpty { return }
+        }
+        updates.insert(update, at: 0)
+    }
+
+    /// Why ACLs that the source lacks may be lost rather than revoked.
+    private func doubt(about rules: DescribeACLsResponse, _ source: SourceView) -> String? {
+        let following = view.topics.filter(\.stage.follows)
+        if !following.isEmpty,
+            following.allSatisfy({ source.topics[$0.name]?.replaces($0.state.sourceID) ?? true })
+        {
+            return "the source has none of the copied topics any more"
+        }
+        // With an offset, `RollbackWatch` can tell the removal of the last entry from a loss.
+        let isDated = MetadataOffsetField.read(rules.unknownTaggedFields) != nil
+        return rules.resources.isEmpty && !isDated ? "the source has no ACLs at all" : nil
     }
 }

@@ -63,6 +63,8 @@ public struct ConfigurationRules: Sendable {
     public var isList: @Sendable (ConfigurationResourceType, String) -> Bool
     /// The default value of a setting, for resources that do not set it.
     public var defaultValue: @Sendable (ConfigurationResourceType, String) -> String?
+    /// Takes the name and the stored value of a setting, and returns the value as dmq writes it.
+    public var normalized: @Sendable (ConfigurationResourceType, String, String) -> String = { $2 }
 
     public init(
         problem: @escaping @Sendable (ConfigurationResource, [String: String]) -> String?,

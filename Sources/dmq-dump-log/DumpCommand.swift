@@ -42,10 +42,10 @@ enum DumpCommand {
         CommandOption("key-format", formats, summary: "how keys are printed"),
         CommandOption("value-format", formats, summary: "how values and the values of headers are printed"),
         CommandOption(
-            "raw", .flag, summary: "print records of the brokers' own topics undecoded"),
+            "raw", .flag, summary: "print records of the brokers' own topics undecoded, except secrets"),
         CommandOption(
             "cluster-metadata-decoder", .flag,
-            summary: "as --print-data-log: records of __cluster_metadata are always decoded"),
+            summary: "as --print-data-log, and decode copies of __cluster_metadata too"),
         CommandOption(
             "verify", .flag,
             summary: "check all files with their records; print only problems and a summary"),

@@ -24,6 +24,8 @@ struct DumpOptions {
     var maximumBatchCount = Int.max
     var showsProgress = true
     var decodesInternalTopics = true
+    /// Applies to files whose folders name no internal topic.
+    var assumedTopic: InternalTopic?
     /// These four apply to the URLs of stores.
     var topic: String?
     var partition: Int32?
@@ -36,6 +38,7 @@ struct DumpOptions {
     init(_ command: ParsedCommand) throws(CommandLineError) {
         paths = command.arguments
         printsRecords = command.flag("print-data-log") || command.flag("cluster-metadata-decoder")
+        if command.flag("cluster-metadata-decoder") { assumedTopic = .clusterMetadata }
         verifies = command.flag("verify")
         writesJSON = command.flag("json")
         showsProgress = !command.flag("no-progress")

@@ -39,7 +39,7 @@ struct LogDump {
         _ reader: SegmentReader, _ extent: LogExtent, from position: Int64, _ progress: inout DumpProgress
     ) throws(DumpFailure) {
         let path = reader.path
-        let topic = InternalTopic(logPath: path)
+        let topic = InternalTopic(logPath: path) ?? options.assumedTopic
         var scan = LogScan(reader, extent, from: position)
         var shownBytes: Int64 = 0
         var shownBatches = 0
@@ -166,6 +166,9 @@ struct LogDump {
             return DumpLine("control", path, fields)
         }
         if options.decodesInternalTopics, let topic, let decoded = topic.fields(of: record) {
+            return DumpLine("record", path, fields + decoded)
+        }
+        if record.hasMetadataSecret, let decoded = InternalTopic.metadataFields(of: record) {
             return DumpLine("record", path, fields + decoded)
         }
         fields.append(DumpField("key", options.keyFormat.value(record.key)))

@@ -8,7 +8,7 @@ extension InternalTopic {
     /// What a record of the metadata log says, nil where it is not understood: then its bytes are shown.
     static func metadataFields(of record: Record) -> [DumpField]? {
         guard let value = record.value else { return nil }
-        var metadata: MetadataRecord
+        let metadata: MetadataRecord
         do {
             metadata = try MetadataRecord(decoding: value.span.bytes)
         } catch {
@@ -17,18 +17,13 @@ extension InternalTopic {
                 DumpField("value", .object([DumpField("notUnderstood", "\(error)")])),
             ]
         }
-        if case .configuration(var entry) = metadata, entry.resourceType == MirrorsImage.resourceType,
-            entry.name.hasPrefix(MirrorImage.clientPrefix), entry.value != nil
-        {
-            entry.value = "(hidden)"
-            metadata = .configuration(entry)
-        }
+        let shown = metadata.withoutSecrets ?? metadata
         return [
             DumpField("key", .null),
             DumpField(
                 "value",
                 .object([
-                    DumpField("type", "\(metadata.type)"), DumpField("data", fields(of: metadata.message)),
+                    DumpField("type", "\(metadata.type)"), DumpField("data", fields(of: shown.message)),
                 ])),
         ]
     }

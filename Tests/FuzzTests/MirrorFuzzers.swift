@@ -18,6 +18,9 @@ private func sourceBatch() -> [UInt8] {
 
 private func fuzzSourceRecords(_ input: [UInt8]) throws {
     var copy = PartitionCopy(end: .zero, last: nil)
+    if let damage = copy.firstDamage(in: input.span.bytes), damage.position >= input.count {
+        throw FuzzFailure("damage is found beyond the input")
+    }
     for _ in 0..<2 {
         guard
             case .append(let range, let last, _) = copy.takeResponse(

@@ -129,12 +129,12 @@ struct SettingsFileTests {
     func guarding(file: String) { #expect(throws: SettingErrors.self) { _ = try startingValues(file) } }
 
     @Test(
-        "an authorizer that dmq does not have is left out if it lets every client in",
+        "an authorizer that dmq does not have is replaced if it lets every client in",
         arguments: ["allow.everyone.if.no.acl.found=TRUE", "super.users=User:admin;User:ANONYMOUS"])
     func open(line: String) throws {
         let file = "authorizer.class.name=a.B\n\(line)"
-        #expect(try warnings(file).contains { $0.contains("access control lists are not enforced") })
-        #expect(try startingValues(file)[BrokerSettings.authorizer] == .off)
+        #expect(try warnings(file).contains { $0.contains("access control lists are enforced") })
+        #expect(try startingValues(file)[BrokerSettings.authorizer] == .standard)
     }
 
     @Test("Kafka's own authorizer is switched on by its name, and then super users are checked")

@@ -94,9 +94,12 @@ enum ReplicationEndpoints {
             if let wanted { [try TopicEndpoints.describe(wanted, call)] } else {
                 try TopicEndpoints.describeAll(call)
             }
-        guard let counts = try call.node().replicationStatus(ofTopic: wanted)?.cluster else {
-            throw .stopping
-        }
+        let seesCluster = wanted == nil && (try? call.checkMayDescribeCluster()) != nil
+        let node = try call.node()
+        let counts =
+            seesCluster
+            ? node.replicationStatus()?.cluster : node.partitionCounts(ofTopics: topics.compactMap(\.name))
+        guard let counts else { throw .stopping }
         let places = topics.flatMap { topic in
             topic.partitions.map {
                 Place(

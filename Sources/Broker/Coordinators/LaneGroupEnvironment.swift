@@ -23,6 +23,10 @@ final class LaneGroupEnvironment: GroupEnvironment {
         GroupTopic(name: image.name, id: image.id, partitionCount: Int32(clamping: image.partitions.count))
     }
 
+    func isMirrored(topic: String) -> Bool {
+        core.metadata.topics.id(named: topic).map(core.metadata.mirrors.isReadOnly) ?? false
+    }
+
     var topicNames: [String] { core.metadata.topics.all.map(\.name) }
 
     func ownSettings(of group: String) -> OwnGroupSettings {

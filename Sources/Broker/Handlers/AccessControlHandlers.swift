@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import KafkaProtocol
+internal import Mirror
 internal import RaftController
 internal import Security
 internal import Settings
@@ -45,22 +46,26 @@ enum AccessControlHandlers {
             return context.respond(
                 DescribeACLsResponse(errorCode: refusal.code, errorMessage: refusal.message))
         }
+        let relayed = RelayedRules(request, context.core.metadata)
         let found = context.core.metadata.accessControl.matching(filter).filter {
-            isReadable($0, context)
+            isReadable($0, context) && relayed?.includes($0) != false
         }
-        context.respond(
-            DescribeACLsResponse(
-                errorMessage: nil,
-                resources: found.grouped { Pattern($0) }.map { pattern, entries in
-                    .init(
-                        resourceType: pattern.resourceType, resourceName: pattern.name,
-                        patternType: pattern.patternType,
-                        aCLs: entries.map {
-                            .init(
-                                principal: $0.principal, host: $0.host, operation: $0.operation,
-                                permissionType: $0.permissionType)
-                        })
-                }))
+        var response = DescribeACLsResponse(
+            errorMessage: nil,
+            resources: found.grouped { Pattern($0) }.map { pattern, entries in
+                .init(
+                    resourceType: pattern.resourceType, resourceName: pattern.name,
+                    patternType: pattern.patternType,
+                    aCLs: entries.map {
+                        .init(
+                            principal: $0.principal, host: $0.host, operation: $0.operation,
+                            permissionType: $0.permissionType)
+                    })
+            })
+        if relayed != nil {
+            response.unknownTaggedFields = [MetadataOffsetField.make(context.core.metadataOffset)]
+        }
+        context.respond(response)
     }
 
     private struct Pattern: Equatable {

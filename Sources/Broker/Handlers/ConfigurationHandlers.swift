@@ -31,23 +31,30 @@ enum ConfigurationHandlers {
         let resources = request.resources.filter {
             known.insert(["\($0.resourceType)", $0.resourceName]).inserted
         }
-        context.respond(
-            DescribeConfigsResponse(
-                results: resources.map { resource in
-                    var result = DescribeConfigsResponse.DescribeConfigsResult(
-                        errorMessage: nil, resourceType: resource.resourceType,
-                        resourceName: resource.resourceName)
-                    do throws(CommandRefusal) {
-                        try checkAccess(
-                            .describeConfigurations, resource.resourceType, resource.resourceName, context)
-                        result.configs = try entries(resource, request, context)
-                    } catch {
-                        result.errorCode = error.code
-                        result.errorMessage = error.message
-                        TopicHandlers.note("settings not told", resource.resourceName, error, context)
-                    }
-                    return result
-                }))
+        var response = DescribeConfigsResponse(
+            results: resources.map { resource in
+                var result = DescribeConfigsResponse.DescribeConfigsResult(
+                    errorMessage: nil, resourceType: resource.resourceType,
+                    resourceName: resource.resourceName)
+                do throws(CommandRefusal) {
+                    try checkAccess(
+                        .describeConfigurations, resource.resourceType, resource.resourceName, context)
+                    result.configs = try entries(resource, request, context)
+                } catch {
+                    result.errorCode = error.code
+                    result.errorMessage = error.message
+                    TopicHandlers.note("settings not told", resource.resourceName, error, context)
+                }
+                return result
+            })
+        if AskingClusterField.text(in: request.unknownTaggedFields) != nil {
+            response.unknownTaggedFields.append(MetadataOffsetField.make(context.core.metadataOffset))
+        }
+        if UnreadableSettingsQuestionField.isPresent(in: request.unknownTaggedFields) {
+            response.unknownTaggedFields.append(
+                UnreadableSettingsField.make(text: UnreadableSettings.text(context)))
+        }
+        context.respond(response)
     }
 
     /// Refuses resources whose settings the caller may not describe or alter. Those of brokers and client
@@ -207,7 +214,7 @@ enum ConfigurationHandlers {
         refused: [Outcome],
         isDraft: Bool, _ context: RequestContext, _ respond: @escaping @Sendable ([Outcome]) -> Void
     ) where Command.Outcome == [ConfigurationOutcome] {
-        context.submit(command) { answer in
+        context.submit(DeadLetterAccess.Signed(command, about: isDraft ? [] : resources, context)) { answer in
             var outcomes = refused
             switch answer.result {
             case .success(let done):
@@ -261,9 +268,9 @@ enum ConfigurationHandlers {
                     throw CommandRefusal(.invalidRequest, "\(config.name) is set twice")
                 }
                 try checkAccess(.alterConfigurations, asked.resourceType, asked.resourceName, context)
-                replacements.append(
-                    AlterConfigurations.Replacement(
-                        try resource(asked.resourceType, asked.resourceName), settings))
+                let resource = try resource(asked.resourceType, asked.resourceName)
+                try DeadLetterAccess.check(settings, of: resource, keepsOthers: false, context)
+                replacements.append(AlterConfigurations.Replacement(resource, settings))
             } catch {
                 refused.append(Outcome(asked.resourceType, asked.resourceName, error))
             }
@@ -299,6 +306,10 @@ enum ConfigurationHandlers {
                     }
                     single.append(.init(name: config.name, operation: operation, value: config.value))
                 }
+                let values = Dictionary(single.map { ($0.name, $0.operation == .set ? $0.value : nil) }) {
+                    $1
+                }
+                try DeadLetterAccess.check(values, of: resource, keepsOthers: true, context)
                 changes.append(.init(resource, single))
             } catch {
                 refused.append(Outcome(asked.resourceType, asked.resourceName, error))

@@ -117,6 +117,9 @@ enum GroupHandlers {
                 ConsumerGroupDescribeResponse(
                     groups: answers.compactMap { answer in
                         guard case .describeConsumer(var group) = answer else { return nil }
+                        if VisibleTopicsOnlyField.isPresent(in: request.unknownTaggedFields) {
+                            omitHiddenTopics(of: &group, context)
+                        }
                         if !mayDescribeTopics(of: group, context) {
                             return ConsumerGroupDescribeResponse.DescribedGroup(
                                 errorCode: .topicAuthorizationFailed,
@@ -133,6 +136,18 @@ enum GroupHandlers {
                         }
                         return group
                     }))
+        }
+    }
+
+    private static func omitHiddenTopics(
+        of group: inout ConsumerGroupDescribeResponse.DescribedGroup, _ context: RequestContext
+    ) {
+        func isHidden(_ topic: String) -> Bool { !context.allows(.describe, .topic, topic, isNoted: false) }
+        for place in group.members.indices {
+            group.members[place].subscribedTopicRegex = nil
+            group.members[place].subscribedTopicNames.removeAll(where: isHidden)
+            group.members[place].assignment.topicPartitions.removeAll { isHidden($0.topicName) }
+            group.members[place].targetAssignment.topicPartitions.removeAll { isHidden($0.topicName) }
         }
     }
 

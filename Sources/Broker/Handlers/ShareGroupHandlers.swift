@@ -13,7 +13,7 @@ enum ShareGroupHandlers {
         },
         ServedAPI(1...1, .group(.describe)) { (request: ShareGroupDescribeRequest, context) in
             gatherAnswers(to: request.groupIDs) { group, done in
-                describe(group, withOperations: request.includeAuthorizedOperations, context, done)
+                describe(group, request, context, done)
             } done: {
                 context.respond(ShareGroupDescribeResponse(groups: $0))
             }
@@ -54,7 +54,7 @@ enum ShareGroupHandlers {
     }
 
     private static func describe(
-        _ id: String, withOperations: Bool, _ context: RequestContext,
+        _ id: String, _ request: ShareGroupDescribeRequest, _ context: RequestContext,
         _ done: @escaping (ShareGroupDescribeResponse.DescribedGroup) -> Void
     ) {
         func refuse(_ refusal: QueueRefusal) {
@@ -63,9 +63,18 @@ enum ShareGroupHandlers {
         if let refusal = QueueService.refusal(.describe, group: id, context) { return refuse(refusal) }
         context.groups.ask(id, .describeShare(group: id)) { answer in
             guard case .describeShare(var group) = answer else { return }
+            if VisibleTopicsOnlyField.isPresent(in: request.unknownTaggedFields) {
+                func isHidden(_ topic: String) -> Bool {
+                    !context.allows(.describe, .topic, topic, isNoted: false)
+                }
+                for place in group.members.indices {
+                    group.members[place].subscribedTopicNames.removeAll(where: isHidden)
+                    group.members[place].assignment.topicPartitions.removeAll { isHidden($0.topicName) }
+                }
+            }
             let topics = group.members.flatMap(\.assignment.topicPartitions).map(\.topicName)
             if let refusal = refusal(ofTopics: topics, context) { return refuse(refusal) }
-            if withOperations && group.errorCode == .none {
+            if request.includeAuthorizedOperations && group.errorCode == .none {
                 group.authorizedOperations = context.authorizedOperations(on: .group, id)
             }
             done(group)

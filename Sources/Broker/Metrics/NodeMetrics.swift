@@ -29,7 +29,7 @@ public struct NodeMetrics: Sendable {
 
     init?(of node: BrokerLanes) {
         guard let status = node.status(),
-            let replication = node.replicationStatus(ofTopic: nil, isSorted: false),
+            let replication = node.replicationStatus(isSorted: false),
             let lags = BlockingCall.wait({ (done: @escaping @Sendable (ConsumerLags?) -> Void) in
                 let isSent = node.first.perform { first in
                     first.service(ConsumerLagReader.self).read { done($0) }

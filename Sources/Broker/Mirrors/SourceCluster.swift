@@ -4,7 +4,6 @@ internal import KafkaProtocol
 internal import Mirror
 internal import NodeLinks
 internal import RecordFormat
-internal import Security
 internal import Settings
 internal import SystemIO
 internal import Transport
@@ -177,12 +176,14 @@ final class SourceCluster {
         if case .unsupportedAPI = error {
             return MirrorFailure("the source: \(error)", code: .unsupportedVersion)
         }
-        if case .insecure = error {
-            // The files may have newer certificates by now.
+        switch error {
+        case .insecure, .authenticationFailed:
+            // The files may have newer certificates or passwords by now.
             configuration = nil
             for (key, link) in links where link.openCount == 0 && !link.isReady {
                 links.removeValue(forKey: key)?.close()
             }
+        default: break
         }
         return MirrorFailure("the source: \(error)")
     }
@@ -201,33 +202,11 @@ final class SourceCluster {
         (plain.connectMilliseconds, plain.requestMilliseconds) = (
             timeoutMilliseconds / 2, timeoutMilliseconds
         )
-        let properties = SecurityProperties(mirror.clientProperties)
-        broker.awaitDisk(.certificates, { [plain] in Self.secured(plain, properties) }) { [self] result in
+        broker.awaitDisk(.certificates, { [plain, mirror] in SourceCredentials.secured(plain, mirror) }) {
+            [self] result in
             if isClosed { return }
             configuration = try? result.get()
             if case .failure(let failure) = result { done(failure) } else { done(nil) }
-        }
-    }
-
-    /// Reads keystores. Not on a lane.
-    private static func secured(_ plain: LinkConfiguration, _ properties: SecurityProperties) -> Result<
-        LinkConfiguration, MirrorFailure
-    > {
-        // The content of any file of this broker could be sent to the source as a token.
-        if let url = properties.text("sasl.oauthbearer.token.endpoint.url"),
-            case .file? = try? TokenAddress(url)
-        {
-            return .failure(
-                MirrorFailure("a mirror cannot read tokens from a file; name the issuer's endpoint"))
-        }
-        do throws(SecurityPropertyError) {
-            var configuration = plain
-            configuration.login = try properties.login()
-            configuration.tls = try properties.tls()
-            return .success(configuration)
-        } catch {
-            return .failure(
-                MirrorFailure("a client property for the source cannot be used on the broker: \(error)"))
         }
     }
 }

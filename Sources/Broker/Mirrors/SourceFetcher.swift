@@ -138,8 +138,16 @@ final class SourceFetcher {
             return .none
         }
         copy.gapLimit = partition.gapLimit(core)
+        // An append verifies checksums too, but refuses all batches for one. The next attempt copies those
+        // before the damage. A comparison or a restart of the log must not rest on a damaged batch either.
+        let damage = copy.isConfirmed && partition.trouble == nil ? nil : copy.firstDamage(in: records.bytes)
+        if let damage, damage.position == 0 {
+            owner.setAside(partition, because: damage.reason)
+            return .none
+        }
         let step = copy.takeResponse(
-            data.errorCode, highWatermark: data.highWatermark, records: records.bytes)
+            data.errorCode, highWatermark: data.highWatermark,
+            records: records.bytes.extracting(0..<(damage?.position ?? records.byteCount)))
         partition.copy = copy
         if case .append(let range, let last, let count) = step {
             let start = records.range.lowerBound + range.lowerBound
@@ -157,6 +165,7 @@ final class SourceFetcher {
             }
         }
         carryOut(step, partition)
+        if let damage, partition.fetcher === self { owner.setAside(partition, because: damage.reason) }
         guard data.errorCode == .none, copy.isConfirmed else { return step }
         partition.lag.noteEnds(source: data.highWatermark, copy: partition.leader.log.logEndOffset, at: now)
         if partition.fetcher === self {

@@ -19,6 +19,9 @@ final class TopicFollower {
     private(set) var completeTime: Duration?
     /// A source without an authorizer is not asked for ACLs before this time, because it logs each refusal.
     private var nextRulesTime = Duration.zero
+    private var rollback = RollbackWatch()
+    /// The source's metadata offsets in the responses of this round.
+    private var sourceOffsets: [Offset] = []
     private(set) lazy var loop = MirrorLoop(target.core.lane) { [unowned self] in compare($0) }
 
     /// After so many updates there is a pause, in which those of operators get through.
@@ -40,6 +43,7 @@ final class TopicFollower {
 
     private func compare(_ finish: @escaping MirrorLoop.Finish) {
         let start = target.core.monotonicTime
+        sourceOffsets = []
         source.describe(nil, attempts: Self.attemptCount) { [self] result in
             guard let view = target.view else { return finish(nil) }
             let settings = target.core.settings
@@ -48,14 +52,60 @@ final class TopicFollower {
                 ? Int64(settings[BrokerSettings.mirrorOffsetsMilliseconds])
                 : view.stretched(settings[BrokerSettings.mirrorMetadataMilliseconds])
             planTopics(view, result) { [self] plan in
-                notes = plan.notes
-                if plan.updates.isEmpty, plan.problems.isEmpty { completeTime = start }
-                send(
-                    plan.updates[...], revision: view.mirror.revision, left: Self.updatesPerRound,
-                    plan.problems
-                ) { finish(pause) }
+                var plan = plan
+                takeNotes(plan.notes)
+                guard
+                    let updates = rollback.admit(
+                        &plan, offsets: sourceOffsets, now: start,
+                        patience: .milliseconds(source.timeoutMilliseconds))
+                else {
+                    source.askAnotherBroker()
+                    return finish(pause)
+                }
+                if updates.isEmpty, plan.problems.isEmpty { completeTime = start }
+                send(updates[...], revision: view.mirror.revision, left: Self.updatesPerRound, plan.problems)
+                { finish(pause) }
             }
         }
+    }
+
+    private func takeNotes(_ new: [String]) {
+        for note in new where note.hasPrefix(TopicPlan.warningPrefix) && !notes.contains(note) {
+            target.core.logger.log(
+                .warn, "a mirror's copy is less protected than its source",
+                [LogField("mirror", target.name), LogField("reason", note)])
+        }
+        notes = new
+    }
+
+    /// Asks with tagged fields, or without them if the source has only the versions before `flexible`.
+    private func ask<Request: RequestMessage>(
+        _ plain: Request, tagged: Request, flexible: ClosedRange<Int16>,
+        _ done: @escaping SourceCluster.Completion<Answer<Request.Response>>
+    ) {
+        source.ask(tagged, flexible, of: nil) { [self] result in
+            guard case .failure(let failure) = result, failure.code == .unsupportedVersion else {
+                return done(result)
+            }
+            source.ask(plain, 1...flexible.lowerBound - 1, of: nil, done)
+        }
+    }
+
+    private func noteOffset(_ fields: [UnknownTaggedField]) {
+        if let offset = MetadataOffsetField.read(fields) { sourceOffsets.append(offset) }
+    }
+
+    /// Kafka reports values that this cluster's controller would refuse.
+    private static func normalized(_ response: DescribeConfigsResponse) -> DescribeConfigsResponse {
+        var response = response
+        for (place, result) in response.results.enumerated() {
+            for (index, setting) in result.configs.enumerated() {
+                response.results[place].configs[index].value = setting.value.map {
+                    SettingTable.normalized(setting.name, $0, .topic)
+                }
+            }
+        }
+        return response
     }
 
     private func planTopics(
@@ -69,31 +119,54 @@ final class TopicFollower {
                 resourceType: ConfigurationResourceType.topic.rawValue, resourceName: $0,
                 configurationKeys: TopicPlan.followedSettings)
         }
-        source.ask(DescribeConfigsRequest(resources: resources), 1...4, of: nil) { [self] result in
+        let request = DescribeConfigsRequest(resources: resources)
+        var tagged = request
+        tagged.unknownTaggedFields = [AskingClusterField.make(text: target.core.clusterID)]
+        ask(request, tagged: tagged, flexible: 4...4) { [self] result in
             if case .failure(let failure) = result, failure.code != .unsupportedVersion {
                 plan.problems = [failure.description]
                 return done(plan)
             }
             let defaults = TopicSettingValues(broker: target.core.settings, own: [:], replicationFactor: 1)
+            let settings = try? result.get().body
+            noteOffset(settings?.unknownTaggedFields ?? [])
             plan.addTopics(
-                found, try? result.get().body, target.core.metadata,
+                found, settings.map(Self.normalized), target.core.metadata,
                 now: Timestamp(target.core.lane.timeSource.wallClockMilliseconds()), defaults: defaults.text)
             let isDue = target.core.monotonicTime >= nextRulesTime || view.isDraining || !plan.updates.isEmpty
-            if view.mirror[.acls] == "false" || !isDue { done(plan) } else { planRules(plan, done) }
+            if view.mirror[.acls] == "false" || !isDue { done(plan) } else { planRules(plan, found, done) }
         }
     }
 
-    private func planRules(_ topics: TopicPlan, _ done: @escaping (TopicPlan) -> Void) {
+    /// Why this cluster allows more than the copied ACLs do.
+    private var openness: String? {
+        guard let policy = target.broker.accessPolicy else {
+            return
+                "the source has ACLs, but this cluster enforces none; set \(BrokerSettings.authorizer.name)"
+        }
+        guard policy.allowsEveryoneWithoutEntries else { return nil }
+        return "topics and groups without ACLs are open to all users here, because of "
+            + BrokerSettings.allowsEveryoneWithoutEntries.name
+    }
+
+    private func planRules(_ topics: TopicPlan, _ found: SourceView, _ done: @escaping (TopicPlan) -> Void) {
         let all = AccessControlCode.any
         let request = DescribeACLsRequest(
             resourceTypeFilter: all, resourceNameFilter: nil, patternTypeFilter: all, principalFilter: nil,
             hostFilter: nil,
             operation: all, permissionType: all)
-        source.ask(request, 1...3, of: nil) { [self] result in
+        var tagged = request
+        tagged.unknownTaggedFields = [
+            AskingClusterField.make(text: target.core.clusterID),
+            MirroredTopicsField.make(text: topics.topicNames.joined(separator: ",")),
+        ]
+        ask(request, tagged: tagged, flexible: 2...3) { [self] result in
             var plan = topics
             switch result.map(\.body) {
             case .success(let rules) where rules.errorCode == .none:
-                plan.addRules(rules, target.core.metadata)
+                noteOffset(rules.unknownTaggedFields)
+                plan.addRules(rules, found, target.core.metadata)
+                if let openness { plan.notes.append(TopicPlan.warningPrefix + openness) }
             case .success(let rules) where rules.errorCode == .securityDisabled:
                 nextRulesTime = target.core.monotonicTime + Self.rulesPause
             case .success(let rules):

@@ -83,7 +83,7 @@ extension BrokerConfiguration {
 
     /// Gives the controller, which does not know the table of settings, access to it.
     private static func rules(_ settings: SettingValues) -> ConfigurationRules {
-        ConfigurationRules(
+        var rules = ConfigurationRules(
             problem: { resource, values in
                 do throws(SettingError) {
                     switch resource.type {
@@ -112,5 +112,9 @@ extension BrokerConfiguration {
                     ? TopicSettingValues(broker: settings, own: [:], replicationFactor: 1).text(name)
                     : settings.text(name)
             })
+        rules.normalized = { type, name, value in
+            type.settingScope.map { SettingTable.normalized(name, value, $0) } ?? value
+        }
+        return rules
     }
 }

@@ -227,7 +227,7 @@ final class NodeAssembly: @unchecked Sendable {
 
     /// Recovers the logs that the node has according to `image`. Waits for the disks.
     func recoverLogs(_ image: MetadataImage) -> [RecoveredPartition] {
-        let values = configuration.settings
+        let values = configuration.settings.overridden(by: image, nodeID: configuration.nodeID)
         // Asked for each partition, and parsed once for each topic.
         let known = Locked<[String: LogConfiguration]>([:])
         let directories = PartitionDirectories(image, nodeID: configuration.nodeID) { name, own in

@@ -20,7 +20,7 @@ public struct FollowerLag: Sendable, Equatable {
 
 /// The state of replication, as one node knows it.
 public struct ReplicationStatus: Sendable {
-    /// All partitions of the cluster, or of the topic that was asked for.
+    /// All partitions of the cluster.
     public fileprivate(set) var cluster = PartitionCounts()
     /// The partitions that this node leads.
     public fileprivate(set) var led = PartitionCounts()
@@ -38,25 +38,36 @@ public struct ReplicationStatus: Sendable {
 
 extension BrokerNode {
     /// Asks all lanes about their replicas, and waits for the answers. Not from a lane.
-    /// - Parameters:
-    ///   - topic: nil for all.
-    ///   - isSorted: whether the followers are to be in the order of their partitions.
+    /// - Parameter isSorted: whether the followers are to be in the order of their partitions.
     /// - Returns: nil if the node is stopping.
-    public func replicationStatus(ofTopic topic: String? = nil, isSorted: Bool = true) -> ReplicationStatus? {
-        lanes.replicationStatus(ofTopic: topic, isSorted: isSorted)
+    public func replicationStatus(isSorted: Bool = true) -> ReplicationStatus? {
+        lanes.replicationStatus(isSorted: isSorted)
+    }
+
+    /// Counts the partitions of some topics. Not from a lane.
+    /// - Returns: nil if the node is stopping.
+    public func partitionCounts(ofTopics names: [String]) -> PartitionCounts? {
+        BlockingCall.wait { done in
+            let isSent = lanes.first.perform { first in
+                var status = ReplicationStatus()
+                for name in names { first.core.countPartitions(ofTopic: name, into: &status) }
+                done(status.cluster)
+            }
+            if !isSent { done(nil) }
+        }
     }
 }
 
 extension BrokerLanes {
     /// See `BrokerNode.replicationStatus`.
-    func replicationStatus(ofTopic topic: String?, isSorted: Bool) -> ReplicationStatus? {
+    func replicationStatus(isSorted: Bool) -> ReplicationStatus? {
         BlockingCall.wait { done in
             let isSent = first.perform { first in
                 var status = ReplicationStatus()
-                first.core.countPartitions(ofTopic: topic, into: &status)
+                first.core.countPartitions(ofTopic: nil, into: &status)
                 first.gatherFromAllReplicas { [hasFollowers = status.hasFollowers] lane in
                     lane.core.replicas.status(
-                        ofTopic: topic, hasFollowers: hasFollowers, now: lane.core.monotonicTime)
+                        hasFollowers: hasFollowers, now: lane.core.monotonicTime)
                 } done: { answers in
                     for answer in answers {
                         status.offlineReplicaCount += answer.offlineReplicaCount
@@ -102,12 +113,12 @@ extension LaneCore {
 
 extension ReplicaManager {
     fileprivate func status(
-        ofTopic topic: String?, hasFollowers: Bool, now: Duration
+        hasFollowers: Bool, now: Duration
     ) -> (offlineReplicaCount: Int, followers: [FollowerLag]) {
         // Visiting each leader and its log costs several cache misses.
         if !hasFollowers { return (offlineCount, []) }
         var followers: [FollowerLag] = []
-        for leader in leaders where topic == nil || leader.partition.topic == topic {
+        for leader in leaders {
             let endOffset = leader.log.writtenEndOffset
             for follower in leader.followerStatus(now: now) {
                 followers.append(

@@ -48,6 +48,11 @@ final class DeadLetterWriter {
             return endRound(of: queue, problem: error.message)
         }
         guard queue.settings.copiesDeadRecords else { return send(letters, to: target, queue, state) }
+        if let problem = DeadLetterAccess.copyProblem(
+            group: queue.key.group, topic: queue.partition.topic, queue.service.broker)
+        {
+            return endRound(of: queue, problem: problem)
+        }
         let read = { (log: QueueLog) throws(LogError) -> [Letter] in
             try Self.addRecords(to: letters, from: log)
         }

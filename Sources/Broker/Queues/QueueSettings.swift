@@ -19,7 +19,8 @@ struct QueueSettings {
         let (own, broker) = (
             core.metadata.configurations[ConfigurationResource(.group, group)], core.settings
         )
-        offsetReset = ShareOffsetReset(GroupSetting.offsetReset.text(in: own, broker)) ?? .latest
+        // A value that cannot be read must not skip records.
+        offsetReset = ShareOffsetReset(GroupSetting.offsetReset.text(in: own, broker)) ?? .earliest
         readsCommitted = GroupSetting.isolationLevel.text(in: own, broker) == "read_committed"
         delayMilliseconds = GroupSetting.deliveryDelay.number(in: own, broker)
         readsDeliveryTimes = GroupSetting.deliverAt.isOn(in: own, broker)

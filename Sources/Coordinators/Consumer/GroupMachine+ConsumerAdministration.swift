@@ -104,7 +104,7 @@ extension GroupMachine {
         let expired = all.filter { key, committed in
             if offsets.hasPending(key) { return false }
             if isLeftOver(key, committed) { return true }
-            if group.isSubscribed(to: key.topic) { return false }
+            if group.isSubscribed(to: key.topic) || isMirrored(key) { return false }
             if let own = committed.expireTimestamp { return now.wallClockMilliseconds >= own }
             return now.age(of: committed.commitTimestamp) >= settings.offsetsRetention
         }

@@ -43,10 +43,13 @@ public protocol GroupEnvironment: AnyObject {
     func ownSettings(of group: String) -> OwnGroupSettings
     /// Called each time a group rebalances, for metrics.
     func noteRebalance()
+    /// Whether the topic is a read-only copy of one in another cluster.
+    func isMirrored(topic: String) -> Bool
 }
 
 extension GroupEnvironment {
     public func noteRebalance() {}
+    public func isMirrored(topic: String) -> Bool { false }
 }
 
 /// An environment without topics or group settings.

@@ -70,9 +70,14 @@ extension GroupMachine {
         committed.topicID != .none && isOfDeletedTopic(key.topic, committed)
     }
 
+    /// Offsets in mirrored topics do not expire: a mirror cannot renew them while its source is away, which
+    /// is when they are needed.
+    func isMirrored(_ key: OffsetKey) -> Bool { environment.isMirrored(topic: key.topic) }
+
     private func isExpired(
         _ key: OffsetKey, _ committed: CommittedOffset, _ group: ClassicGroup, _ now: CoordinatorMoment
     ) -> Bool {
+        if isMirrored(key) { return false }
         let base: Int64
         switch group.state {
         case .empty:

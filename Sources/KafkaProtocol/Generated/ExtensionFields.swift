@@ -21,6 +21,8 @@ public enum AnsweringNodeField {
 }
 
 /// In `APIVersionsRequest`: From another node: the ID of its cluster. Asks which node answers.
+/// In `DescribeACLsRequest`: From a mirror: the ID of its cluster.
+/// In `DescribeConfigsRequest`: From a mirror: the ID of its cluster.
 public enum AskingClusterField {
     public static let tag: UInt32 = 10000
 
@@ -327,6 +329,10 @@ public enum LostRecordsField {
     }
 }
 
+/// In `DescribeACLsResponse`: For a mirror: the offset after the last metadata record that the response
+/// reflects.
+/// In `DescribeConfigsResponse`: For a mirror: the offset after the last metadata record that the response
+/// reflects.
 /// In `EnvelopeResponse`: The metadata offset of the controller's node when it responded. The forwarding
 /// node waits until it has reached this offset too, so that a client finds what it has created.
 public enum MetadataOffsetField {
@@ -340,6 +346,22 @@ public enum MetadataOffsetField {
     /// Nil without the field.
     public static func read(_ fields: [UnknownTaggedField]) -> Offset? {
         fields.number(tag: tag).map { Offset($0) }
+    }
+}
+
+/// In `DescribeACLsRequest`: From a mirror: its topics, with commas between them. Entries that it must not
+/// copy are left out.
+public enum MirroredTopicsField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 
@@ -668,6 +690,37 @@ public enum UnreadRecordsField {
     }
 }
 
+/// In `DescribeConfigsResponse`: If the request asked for them: a line for each stored setting whose value
+/// the node cannot read.
+public enum UnreadableSettingsField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `DescribeConfigsRequest`: Asks for the stored settings whose values the node cannot read.
+public enum UnreadableSettingsQuestionField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `ReportLoadRequest.Partition`: The part of `bytes` that is in tiered storage too, and that a new
 /// replica does not copy. Left out if 0.
 public enum UploadedBytesField {
@@ -681,5 +734,23 @@ public enum UploadedBytesField {
     /// Nil without the field.
     public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
         fields.number(tag: tag)
+    }
+}
+
+/// In `ConsumerGroupDescribeRequest`: Topics that the caller may not describe are left out, and the group
+/// is not refused because of them.
+/// In `ShareGroupDescribeRequest`: Topics that the caller may not describe are left out, and the group is
+/// not refused because of them.
+public enum VisibleTopicsOnlyField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
     }
 }

@@ -71,6 +71,8 @@ public struct IncrementalAlterConfigurations: ControllerCommand {
         _ rules: ConfigurationRules
     ) throws(CommandRefusal) -> [String: String] {
         var settings = current
+        // A value that Kafka has stored must not make the change of another setting fail.
+        for (name, value) in current { settings[name] = rules.normalized(resource.type, name, value) }
         var named: Set<String> = []
         for change in changes {
             guard named.insert(change.name).inserted else {

@@ -61,7 +61,7 @@ public struct SettingValues: Sendable {
 
     /// Returns a copy with one layer replaced, for example after a change in the cluster's metadata. Unknown
     /// keys and invalid values are skipped and returned as `refused`, because a later version may have
-    /// written them.
+    /// written them. An invalid value of a setting that deletes data is replaced by the one that keeps it.
     public func replacing(
         _ layer: SettingLayer, with texts: [String: String]
     ) -> (values: SettingValues, refused: [SettingError]) {
@@ -73,8 +73,9 @@ public struct SettingValues: Sendable {
                 guard let descriptor = SettingTable.descriptor(name, .broker) else {
                     throw SettingTable.unknown(name, .broker)
                 }
-                try descriptor.check(text)
-                good[name] = trimmed(text)
+                let understood = descriptor.text(fromStored: text)
+                good[name] = understood ?? descriptor.keepingText
+                if understood == nil { try descriptor.check(text) }
             } catch {
                 refused.append(error)
             }

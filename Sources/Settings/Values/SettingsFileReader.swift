@@ -61,16 +61,17 @@ struct SettingsFileReader {
                     warn(.unknown, name, property, error.description)
                 }
             case .invalid where name == BrokerSettings.authorizer.name && allowsEveryone:
+                result.values[name] = AuthorizerChoice.standard.rawValue
                 warn(
                     .ignored, name, property,
-                    "dmq has only \(AuthorizerChoice.standard.rawValue), so access control lists are not "
-                        + "enforced")
+                    "dmq has only \(AuthorizerChoice.standard.rawValue), which takes its place: access "
+                        + "control lists are enforced")
             default: errors.append(.inFile(line: property.line, error))
             }
         }
     }
 
-    /// Whether an unsupported authorizer can be ignored: the file would let every client do everything even
+    /// Whether an unsupported authorizer can be replaced: the file would let every client do everything even
     /// with that authorizer, as long as there are no access control lists.
     private var allowsEveryone: Bool {
         func value(_ name: String) -> String { properties.last { $0.name == name }?.property.value ?? "" }

@@ -10,7 +10,8 @@ public struct TopicSettingValues: Sendable {
 
     /// - Parameters:
     ///   - own: the values that are set on the topic. Unknown keys and invalid values are skipped, because a
-    ///     later version may have written them to the metadata.
+    ///     later version may have written them to the metadata. An invalid value of a setting that deletes
+    ///     records is replaced by the one that keeps them.
     ///   - replicationFactor: at least 1.
     public init(broker: SettingValues, own: [String: String], replicationFactor: Int) {
         invariant(replicationFactor >= 1, "a topic with \(replicationFactor) replicas")
@@ -18,11 +19,8 @@ public struct TopicSettingValues: Sendable {
         self.replicationFactor = replicationFactor
         var good: [String: String] = [:]
         for (name, text) in own {
-            if let descriptor = SettingTable.descriptor(name, .topic),
-                (try? descriptor.check(text)) != nil
-            {
-                good[name] = trimmed(text)
-            }
+            guard let descriptor = SettingTable.descriptor(name, .topic) else { continue }
+            good[name] = descriptor.text(fromStored: text) ?? descriptor.keepingText
         }
         self.own = good
     }

@@ -47,6 +47,7 @@ extension ClusterHealth.Report {
         facts.blockers = (balance?.blockers ?? []).compactMap {
             Finding.ofBlocker(cause: $0.cause, reason: $0.reason, message: $0.message, remedy: $0.remedy)
         }
+        if let finding = Finding.ofUnreadableSettings(unreadableSettings) { facts.blockers.append(finding) }
         facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
         return facts
     }

@@ -30,6 +30,8 @@ struct ClusterHealth {
         var replication: [TopicPartition: ReplicationDescription] = [:]
         /// `dmq.disk.reserve.bytes` of each broker: with less free space it refuses records.
         var reserves: [Int32: Int64] = [:]
+        /// A line for each stored setting whose value cannot be read.
+        var unreadableSettings: String?
         /// Levels by the names of the features.
         var features: [String: Int16] = [:]
         /// Of topics with partitions that have no leader.
@@ -189,12 +191,14 @@ extension ClusterHealth.Report {
         async let ongoing = quorum == nil ? nil : try? last.listReassignments()
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
+        async let unreadable = try? last.unreadableSettings()
         async let levels = try? last.describeFeatures()
         let (hasController, described) = (quorum != nil, topics)
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
         async let mirroring = try? last.manageMirror(ManageMirrorRequest())
         async let electable = Self.candidates(in: described, last)
 
+        unreadableSettings = await unreadable
         replication = await followers
         balance = await balancing
         mirrors = await mirroring ?? []

@@ -112,7 +112,8 @@ struct MigrationReview {
             }
             do throws(SettingError) {
                 let checked = try TopicSettingValues.check(
-                    [(key: name, value: value)], broker: SettingValues())
+                    [(key: name, value: SettingTable.normalized(name, value, .topic))],
+                    broker: SettingValues())
                 for warning in checked.warnings { add(.note, "\(warning)", subject) }
             } catch {
                 // Settings that depend on each other are checked one at a time here.

@@ -42,7 +42,7 @@ enum MirrorCommand {
         var properties = ClientProperties()
         if let path = command.textIfGiven("source-config") { try properties.read(file: path) }
         for pair in command.texts("source-property") { try properties.set(pair) }
-        var options = MirrorControl.options(properties)
+        var options = MirrorControl.options(properties, file: command.textIfGiven("source-credentials"))
         func set(_ key: MirrorImage.Key, _ value: String?) {
             options.append(.init(name: key.rawValue, value: value))
         }
@@ -65,6 +65,9 @@ enum MirrorCommand {
     private static let dryRun = CommandOption("dry-run", .flag, summary: "check and show, but change nothing")
     private static let wait = CommandOption(
         "wait", .duration, default: "5m", summary: "how long to wait for the brokers, which go on afterwards")
+    private static let credentials = CommandOption(
+        "source-credentials", .text, placeholder: "PATH",
+        summary: "a file with these properties on each broker; only its path is stored")
     private static let someTopics = CommandOption(
         "topic", .text, placeholder: "NAME", repeats: true, summary: "only this topic [the whole mirror]")
 
@@ -81,6 +84,7 @@ enum MirrorCommand {
         CommandOption(
             "source-property", .text, placeholder: "NAME=VALUE", repeats: true,
             summary: "one of these properties"),
+        credentials,
         pattern("topic", "topics to copy, with * and ?"), pattern("exclude-topic", "topics to leave out"),
         pattern("group", "groups whose offsets follow [all]"),
         pattern("exclude-group", "groups to leave out"),
@@ -102,6 +106,7 @@ enum MirrorCommand {
             summary: "where its brokers reach this cluster [as this command does]"),
         CommandOption(
             "source-config", .text, placeholder: "FILE", summary: "their client properties for this cluster"),
+        credentials,
         CommandOption(
             "save", .text, placeholder: "FOLDER", default: "dmq-cut-records",
             summary: "where the records that are cut off go"),

@@ -58,6 +58,9 @@ struct MirrorRun {
         let before = try await mirror.describe()
         try await mirror.perform(
             operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
+        for note in before.notes where operation == .promote && note.hasPrefix(TopicPlan.warningPrefix) {
+            Program.complain(note)
+        }
         var status = before
         if !command.isDryRun {
             var (told, pollCount) = (NameSet(), 0)
@@ -87,7 +90,8 @@ struct MirrorRun {
         }
         let brokers = try await Admin(mirror.client).describeCluster().brokers.map { "\($0.endpoint)" }
             .sorted()
-        var access = MirrorControl.options(try properties("source-config"))
+        var access = MirrorControl.options(
+            try properties("source-config"), file: command.textIfGiven("source-credentials"))
         access.append(
             .init(
                 name: MirrorImage.Key.source.rawValue,

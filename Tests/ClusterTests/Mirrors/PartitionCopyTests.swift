@@ -74,6 +74,24 @@ struct PartitionCopyTests {
         #expect(respond(&copy, [first]) == .restart(at: first.baseOffset))
     }
 
+    @Test("the log is not dropped for a source that contradicts the copy or itself")
+    func doubtfulRetention() throws {
+        var copy = PartitionCopy(end: Offset(3), last: try batch(at: 0))
+        _ = copy.takeLogStart(Offset(4), now: .zero, patience: .zero)
+        #expect(respond(&copy, [], end: 0) == .retry("the source ends before its log start"))
+        let other = try batch(at: 2)
+        #expect(respond(&copy, [other]) == .stop("the source has diverged: it has other records at offset 2"))
+    }
+
+    @Test("a batch whose base offset has jumped beyond the source's end is not copied")
+    func damagedBaseOffset() throws {
+        var copy = PartitionCopy(end: Offset(3), last: nil)
+        let moved = try batch(at: 1027)
+        #expect(
+            respond(&copy, [moved], end: 6)
+                == .retry("the source sends a batch beyond its end, at offset 1027"))
+    }
+
     @Test("the lag behind a source that is always ahead is the age of the end that was reached")
     func lag() {
         var lag = CopyLag(now: .zero)

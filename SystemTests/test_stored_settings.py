@@ -1,0 +1,73 @@
+"""Values in the metadata log that Kafka or a later release has written."""
+
+from mirror_sites import Site
+from rest_client import eventually
+
+
+def checksum(data):
+    value = 0xFFFFFFFF
+    for byte in data:
+        value ^= byte
+        for _ in range(8):
+            value = value >> 1 ^ (0x82F63B78 if value & 1 else 0)
+    return (value ^ 0xFFFFFFFF).to_bytes(4)
+
+
+def restart_with(site, replacements):
+    """Replaces texts in the metadata by others of the same length."""
+    site.broker.stop()
+    folder = site.data / "__cluster_metadata-0"
+    for file in [*folder.glob("*.log"), *folder.glob("*.checkpoint")]:
+        rest, written = file.read_bytes(), b""
+        for old, new in replacements.items():
+            rest = rest.replace(old.encode(), new.encode())
+        while length := int.from_bytes(rest[8:12]):
+            batch, rest = rest[: 12 + length], rest[12 + length :]
+            written += batch[:17] + checksum(batch[21:]) + batch[21:]
+        file.write_bytes(written + rest)
+    site.start()
+
+
+def test_no_stored_value_falls_back_to_a_default_that_deletes(system):
+    site = Site(system, {"log.retention.check.interval.ms": 50, "log.retention.ms": 1})
+    site.dmq("config set --broker all log.retention.ms=777777777")
+    topics = {
+        "twice": {"cleanup.policy": "compact, delete", "retention.ms": 666666666},
+        "unknown": {"retention.ms": 888888888},
+        "negative": {"retention.bytes": 999999999},
+        "inherited": {},
+    }
+    for topic, settings in topics.items():
+        site.create(topic, settings)
+        site.write("a", topic, key="k")
+    site.dmq("config set --group q share.auto.offset.reset=by_duration:P1DT0.5S")
+    restart_with(
+        site,
+        {
+            "compact, delete": "compact,compact",
+            "666666666": "000000001",
+            "777777777": "ten years",
+            "888888888": "two years",
+            "999999999": "-00000002",
+            "0.5S": "0,5S",
+        },
+    )
+    site.create("witness", {"retention.ms": 1})
+    site.write("a", "witness")
+    eventually(lambda: not site.read("witness"))
+    assert [site.text(topic=topic) for topic in topics] == ["a"] * 4
+    assert site.dmq("consume twice --share q --exit").split() == ["a"]
+    finding = "cannot be read: log.retention.ms of broker (default), retention.ms of topic unknown"
+    assert finding in site.dmq("cluster health", status=1)
+    assert finding in site.get("/api/v1/overview")
+    for resource in ("--topic twice ", "--topic negative ", "--topic unknown ", "--broker all log."):
+        site.dmq(f"config set {resource}retention.ms=1d")
+    assert "cannot be read" not in site.dmq("cluster health", status=None)
+
+
+def test_a_mirror_in_an_unknown_phase_is_paused(system):
+    east, west = Site(system), Site(system)
+    west.dmq(f"mirror create m --source {east.address} --topic t")
+    west.dmq("mirror pause m")
+    restart_with(west, {"paused": "frozen"})
+    assert west.status()["state"] == "paused"
