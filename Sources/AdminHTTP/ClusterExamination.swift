@@ -111,7 +111,8 @@ struct ClusterExamination {
         var problems: [DirectoryProblem] {
             DirectoryProblem.all(
                 isOffline: isOffline, freeByteCount: result.usableBytes, totalByteCount: result.totalBytes,
-                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount, trouble: trouble)
+                reserveByteCount: reserveByteCount, lostRecordCount: result.lostRecordCount, trouble: trouble,
+                strayByteCount: result.strayByteCount)
         }
     }
 

@@ -41,6 +41,8 @@ public struct BrokerState: Sendable {
     /// Empty if the broker has not reported them.
     public var directories: [DirectoryState] = []
     public var laneCount = 1
+    /// The time for which the broker has had the same working log directories.
+    public var directoriesAgeMilliseconds: Int64 = 0
 
     public init(id: Int32, rack: String? = nil) {
         self.id = id
@@ -88,6 +90,8 @@ public struct PartitionState: Sendable {
     public var inSync: [Int32]
     public var adding: [Int32] = []
     public var removing: [Int32] = []
+    /// The active brokers whose replica is in a log directory that has failed.
+    public var offline: [Int32] = []
     public var leader: Int32?
     /// Where the replicas are on their brokers, in the order of `replicas`; empty if that is unknown.
     public var places: [ReplicaPlace] = []

@@ -72,6 +72,8 @@ public struct Blocker: Hashable, Sendable {
     public enum Cause: Hashable, Sendable {
         /// The broker is absent, and counts as lost after this time. Moves that can wait do so until then.
         case absentBroker(Int32, remainingMilliseconds: Int64)
+        /// A log directory of the broker has failed. Its replicas count as lost after this time.
+        case failedDirectory(Int32, remainingMilliseconds: Int64)
         /// So many brokers are absent that the network or the controller is the more likely cause.
         case manyAbsentBrokers([Int32])
         /// The broker is demoted. Moves that can wait do so until it has recovered.

@@ -2,7 +2,7 @@
 ///
 /// | goal | remedy | waits for |
 /// | --- | --- | --- |
-/// | `Evacuation` of lost and drained brokers | copy | lost brokers: that few are absent |
+/// | `Evacuation` of lost disks, lost and drained brokers | copy | lost brokers: that few are absent |
 /// | `RackRepair` | copy | a calm cluster |
 /// | `DiskRelief` | other directory, else copy | |
 /// | `Filling` of new brokers | copy | a calm cluster |
@@ -17,7 +17,7 @@ public enum Planner {
     public static func plan(_ cluster: ClusterState, _ options: PlanOptions = PlanOptions()) -> Plan {
         var layout = Layout(cluster, options)
         let unrest = Unrest(layout, options)
-        Evacuation.plan(&layout, includesLost: options.isAutomatic && !unrest.areManyAbsent)
+        Evacuation.plan(&layout, options, includesLost: options.isAutomatic && !unrest.areManyAbsent)
         // Until filling is planned again, brokers that were being filled stay so.
         layout.plan.filling = Set(cluster.brokers.filter(\.isFilling).map(\.id))
         if options.isAutomatic {

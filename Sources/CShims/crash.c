@@ -98,6 +98,7 @@ static void report(int number, uintptr_t place) {
 }
 
 static void handle(int number, siginfo_t *cause, void *context) {
+    if (number == SIGBUS && cause->si_code > 0 && dmq_absorb_mapping_fault(cause->si_addr)) return;
     if (atomic_flag_test_and_set(&isReporting)) {
         // Another thread reports, and then ends the process.
         sleep(reportSeconds);

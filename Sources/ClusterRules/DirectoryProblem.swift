@@ -4,6 +4,8 @@ internal import Base
 public enum DirectoryProblem: Sendable, Equatable {
     /// Committed or possibly committed records were truncated, because a new leader lacked them.
     case lostRecords(count: Int64)
+    /// It holds logs that the metadata do not give to its broker, and whose deletion is not on record.
+    case strays(byteCount: Int64)
     case offline
     /// The broker refuses records.
     case full(freeByteCount: Int64)
@@ -25,10 +27,11 @@ public enum DirectoryProblem: Sendable, Equatable {
     ///   - trouble: as the broker reports it; Kafka and earlier releases report none.
     public static func all(
         isOffline: Bool, freeByteCount: Int64?, totalByteCount: Int64?, reserveByteCount: Int64,
-        lostRecordCount: Int64, trouble: DiskTrouble? = nil
+        lostRecordCount: Int64, trouble: DiskTrouble? = nil, strayByteCount: Int64? = nil
     ) -> [DirectoryProblem] {
         var found: [DirectoryProblem] = lostRecordCount > 0 ? [.lostRecords(count: lostRecordCount)] : []
         if isOffline { return found + [.offline] }
+        if let strayByteCount { found.append(.strays(byteCount: strayByteCount)) }
         if trouble == .slow { found.append(.slow) }
         if trouble == .hanging { found.append(.hanging) }
         guard let free = freeByteCount, free >= 0 else { return found }
@@ -40,7 +43,9 @@ public enum DirectoryProblem: Sendable, Equatable {
     }
 
     /// Something does not work now, or records are gone.
-    public var isSevere: Bool { self != .nearlyFull && self != .slow }
+    public var isSevere: Bool {
+        if case .strays = self { false } else { self != .nearlyFull && self != .slow }
+    }
 }
 
 extension Finding {
@@ -62,6 +67,12 @@ extension Finding {
                     + "that a new leader lacked",
                 remedy:
                     "the broker's log names the partitions; produce the records again, or restore a backup")
+        case .strays(let byteCount):
+            let size = byteCount < 10 << 20 ? "\((byteCount + 1023) >> 10) KiB" : "\(byteCount >> 20) MiB"
+            return Finding(
+                .advice, .disk,
+                "\(name) keeps \(size) in stray folders, which the metadata do not give to this broker",
+                remedy: "du -sh \(path)/*-stray")
         case .offline: return finding("is offline: it has failed", "\(repair); then restart the broker")
         case .slow: return finding("is slow: its disk stalls", repair)
         case .hanging: return finding("hangs: its disk does not answer", repair)

@@ -3,7 +3,7 @@ extension Finding {
     /// Causes that pass by themselves, or that health reports already as an offline broker or a partition's
     /// problem.
     private static let passingCauses = [
-        "absent-broker", "demoted-broker", "no-load-report", "out-of-sync", "no-leader",
+        "absent-broker", "demoted-broker", "no-load-report", "out-of-sync", "no-leader", "failed-directory",
     ]
 
     /// A broker that is demoted or lost; nil for other states.

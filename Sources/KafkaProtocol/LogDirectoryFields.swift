@@ -8,6 +8,15 @@ extension DescribeLogDirsResponse.DescribeLogDirsResult {
         }
     }
 
+    /// The value of `StrayBytesField`, which is left out if the directory has no stray folder.
+    public var strayByteCount: Int64? {
+        get { StrayBytesField.read(unknownTaggedFields) }
+        set {
+            unknownTaggedFields.removeAll { $0.tag == StrayBytesField.tag }
+            if let newValue { unknownTaggedFields.append(StrayBytesField.make(newValue)) }
+        }
+    }
+
     /// The value of `DirectoryTroubleField`, which is left out while the directory is well.
     public var troubleCode: Int8? {
         get { DirectoryTroubleField.read(unknownTaggedFields).flatMap { Int8(exactly: $0) } }

@@ -79,6 +79,7 @@ extension LogStore {
         let names = try directory.fileSystem.openDirectory(directory.path)
         found.opened.checkpoints.remove(found.partition)
         try directory.fileSystem.rename(found.path, to: LogLayout.path(directory.path, name))
+        directory.strays.noteAdded()
         try names.sync()
     }
 }

@@ -25,6 +25,7 @@ final class LogDeletions {
     private struct Entry {
         let log: PartitionLog
         let rename: Rename
+        let keepsFiles: Bool
         var hasJob = false
     }
 
@@ -42,16 +43,19 @@ final class LogDeletions {
 
     /// Closes a log and schedules the rename of its directory. In an offline log directory the files stay.
     /// - Parameter id: 128 random bits that make the name of the `-delete` directory unique.
-    func add(_ log: PartitionLog, id: (UInt64, UInt64)) {
+    /// - Parameter keepsFiles: renames the directory to `-stray` instead.
+    func add(_ log: PartitionLog, id: (UInt64, UInt64), keepsFiles: Bool = false) {
         // This cancels compaction, which would otherwise report the vanished files as a disk failure.
         log.abandon()
         // At once, because the entries of a closed log would hold up the journal's checkpoints. A crash
         // before the rename may then leave the log without its last records; the metadata no longer have it.
         log.discardJournalEntries()
-        let name = LogLayout.directoryName(log.partition, .delete, id: id)
+        let name = LogLayout.directoryName(log.partition, keepsFiles ? .stray : .delete, id: id)
         let target = LogLayout.path(log.directory.path, name)
         entries.append(
-            Entry(log: log, rename: Rename(partition: log.partition, path: log.path, target: target)))
+            Entry(
+                log: log, rename: Rename(partition: log.partition, path: log.path, target: target),
+                keepsFiles: keepsFiles))
         schedule(in: log.directory)
     }
 
@@ -152,6 +156,10 @@ final class LogDeletions {
             entries[index].hasJob = false
             let (log, target) = (entries[index].log, entries[index].rename.target)
             guard done.contains(target) else { continue }
+            if entries[index].keepsFiles {
+                directory.strays.noteAdded()
+                continue
+            }
             let delay = UInt64(max(0, log.configuration.fileDeleteDelayMilliseconds))
             let due = log.lane.monotonicMilliseconds.addingSaturated(delay)
             renamed.append(Renamed(path: target, directory: directory, dueMilliseconds: due))

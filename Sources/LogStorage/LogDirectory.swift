@@ -16,6 +16,7 @@ public final class LogDirectory: @unchecked Sendable {
     public let reserveByteCount: Int64
     /// A pool of files of deleted segments. New segments reuse them instead of creating files.
     public let recycledFiles: RecycledFiles
+    public let strays: StrayFolders
     /// Limits reads of uncached records while the directory takes appends.
     public let readBudget = ReadBudget()
     /// The requests that are under way, and whether the disk keeps up with them.
@@ -47,6 +48,8 @@ public final class LogDirectory: @unchecked Sendable {
     /// Whether the directory is offline or short of space. Appends and reads check this atomic flag first, so
     /// that they need not lock `state` in the normal case.
     private let isTroubled = Atomic(false)
+    /// How many of the process's `MappingFaults` this directory has looked at.
+    private let seenFaultCount = Atomic(MappingFaults.count)
     /// Bytes allocated for appends since free space was last measured.
     private let allocatedSinceLook = Atomic<Int64>(0)
     private let rejectedAppends = Atomic<Int>(0)
@@ -65,13 +68,29 @@ public final class LogDirectory: @unchecked Sendable {
         self.logger = logger
         self.reserveByteCount = reserveByteCount
         self.onFailure = onFailure
+        strays = StrayFolders(directoryPath: path, fileSystem: fileSystem)
         recycledFiles = RecycledFiles(
             directoryPath: path, fileSystem: fileSystem, limitByteCount: recycleByteCount)
     }
 
     /// The failure that took the directory offline, nil while it is online.
     public var failure: IOError? {
-        isTroubled.load(ordering: .acquiring) ? state.withLock { $0.failure } : nil
+        hasTrouble ? state.withLock { $0.failure } : nil
+    }
+
+    /// A failed mapping shows zeros, which retention would take for very old timestamps. So every check of
+    /// the directory looks for such a fault first.
+    @inline(__always)
+    private var hasTrouble: Bool {
+        if MappingFaults.count != seenFaultCount.load(ordering: .acquiring) { takeMappingFaults() }
+        return isTroubled.load(ordering: .acquiring)
+    }
+
+    private func takeMappingFaults() {
+        let numbers = seenFaultCount.load(ordering: .acquiring)..<MappingFaults.count
+        for error in MappingFaults.errors(numbers)
+        where LogLayout.parent(of: LogLayout.parent(of: error.subject)) == path { fail(error) }
+        seenFaultCount.store(numbers.upperBound, ordering: .releasing)
     }
 
     /// True while all appends are rejected because the disk is full.
@@ -115,7 +134,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// Throws when the directory is offline.
     @inline(__always)
     func checkOnline() throws(LogError) {
-        guard isTroubled.load(ordering: .acquiring) else { return }
+        guard hasTrouble else { return }
         if let failure { throw .directoryOffline(path: path, reason: "\(failure)") }
     }
 
@@ -123,7 +142,7 @@ public final class LogDirectory: @unchecked Sendable {
     /// - Parameter usesReserve: see `LogConfiguration.usesReserve`.
     func checkAcceptsAppends(usingReserve usesReserve: Bool) throws(LogError) {
         readBudget.noteAppend()
-        guard isTroubled.load(ordering: .acquiring) else { return }
+        guard hasTrouble else { return }
         let (failure, room) = state.withLock { ($0.failure, $0.room) }
         if let failure {
             rejectedAppends.add(1, ordering: .relaxed)

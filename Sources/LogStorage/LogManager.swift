@@ -21,6 +21,8 @@ public final class LogManager: RecoveryPointKeeper {
     let logger: Logger
     /// Cordoned log directories: new logs are placed there only if no other directory is online.
     public var cordonedPaths: Set<String> = []
+    /// While set, `delete` keeps the files in a `-stray` folder, because no deletion is on record.
+    public var keepsDeletedLogs = false
     /// Set by `compact` when a log needs a checkpoint before it can be compacted. The lane should then
     /// checkpoint early instead of waiting for the interval.
     public private(set) var wantsCheckpoint = false
@@ -141,8 +143,10 @@ public final class LogManager: RecoveryPointKeeper {
         guard let log = logs[partition] else { return }
         cancelMove(of: partition)
         unregister(partition)
-        deletions.add(log, id: id)
-        logger.log(.info, "log deleted", [LogField("partition", partition)])
+        deletions.add(log, id: id, keepsFiles: keepsDeletedLogs)
+        logger.log(
+            .info, keepsDeletedLogs ? "log kept as a stray" : "log deleted",
+            [LogField("partition", partition)])
     }
 
     /// Continues the deletions of logs and journals that have failed for lack of disk space or file

@@ -23,7 +23,7 @@ extension RaftNode {
         if request.epoch < promise.epoch { return reply(&self, granted: false, .fencedLeaderEpoch) }
         if request.epoch > promise.epoch { becomeUnattached(epoch: request.epoch) }
         let isUpToDate =
-            request.logEnd.isAtLeastAsUpToDate(as: log.end) && !isObsolete(request.logEnd, in: request.epoch)
+            isComplete(request.logEnd) && !isObsolete(request.logEnd, in: request.epoch)
             || ignores(.upToDateCandidate)
         if request.isPreVote { return reply(&self, granted: isUpToDate && wouldVote) }
         let grants = isUpToDate && canVote(for: request.candidate)

@@ -18,6 +18,7 @@
         hasher.combine(doubtsLeader)
         hasher.combine(leaderLoss)
         hasher.combine(committedElsewhere)
+        hasher.combine(lostLogEnd)
         hasher.combine(download)
         hasher.combine(fetching.inFlight == nil)
         hasher.combine(fetching.needsPromptAnswer)

@@ -104,6 +104,8 @@ extension RaftNode {
             guard follows(batches) else { return }
             let ticket = log.append(batches)
             effects.add(.append(batches, ticket))
+        } else {
+            checkLostRecords(equalsLeadersLog: answer.highWatermark <= log.endOffset)
         }
         fetching.notBefore = now
         advanceHighWatermark(to: min(answer.highWatermark, log.endOffset))

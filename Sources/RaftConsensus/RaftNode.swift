@@ -21,6 +21,8 @@ public struct RaftNode: Sendable {
     public internal(set) var highWatermark: RaftOffset
     /// The fault that has halted the node; nil while it runs.
     public internal(set) var fault: RaftFault?
+    /// How far the log may have reached before its disk lost records; nil when none are missing any more.
+    public internal(set) var lostLogEnd: OffsetAndEpoch?
     /// Whether a leader raises kraft.version to 1 as soon as it knows the directory IDs of all voters.
     public var namesDisksByItself = true
     /// The least factor by which time-outs are lengthened, for a quorum with slower members.
@@ -109,7 +111,7 @@ public struct RaftNode: Sendable {
     /// set, until it knows that the removal is committed. The reason is that it may be the only node with the
     /// removal record, and then no other node can be elected (Ongaro's thesis, section 4.2.2).
     var mayStand: Bool {
-        !isObsolete(log.end, in: promise.epoch)
+        lostLogEnd == nil && !isObsolete(log.end, in: promise.epoch)
             && log.quorums(notBelow: highWatermark).contains { $0.contains(replica) }
     }
 
@@ -188,6 +190,7 @@ public struct RaftNode: Sendable {
         case .persisted: break
         case .logSynced(let ticket):
             log.synced(ticket, ignoringCuts: ignores(.syncedMeansThisRecord))
+            checkLostRecords()
             advanceHighWatermark()
         case .snapshotCompleted(let id, let voters): install(id, voters)
         case .snapshotFailed(let id): if download?.id == id { abandonDownload() }

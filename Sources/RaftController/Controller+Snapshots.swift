@@ -1,6 +1,7 @@
 internal import Base
 internal import ClusterMetadata
 internal import LogStorage
+internal import RaftConsensus
 internal import RecordFormat
 internal import SystemIO
 
@@ -22,6 +23,8 @@ extension Controller {
     /// - Returns: the snapshot job, if any. Run its `write` on any thread, then pass the job to `finish`.
     public func beginMaintenance() -> SnapshotJob? {
         sessions.tick()
+        // A node that runs alone has no other timer.
+        repair.tick()
         if let job = beginPortableSnapshot() { return job }
         guard isRunning, let since = snapshotState.dirtySinceMilliseconds else { return nil }
         let age = Int64(timeSource.monotonicNanoseconds() / 1_000_000 - since)
@@ -45,6 +48,10 @@ extension Controller {
     public func finish(_ job: SnapshotJob) -> Bool {
         snapshotState.isUnderWay = false
         guard isRunning, let result = job.result else { return false }
+        if let damage = job.damage {
+            quorum.noteDamage(damage)
+            return false
+        }
         let start: Offset
         do throws(IOError) {
             start = try result.get() ?? quorum.log.log.logStartOffset
@@ -85,14 +92,26 @@ extension Controller {
 
     private func beginSnapshot() -> SnapshotJob? {
         guard isRunning, !snapshotState.isUnderWay, committedOffset > snapshotState.endOffset,
-            !quorum.log.log.directory.isFull, !committed.transaction.isOpen,
+            !quorum.log.log.directory.isFull,
             quorum.hasCommitted(committedOffset)
         else { return nil }
-        snapshotState.isUnderWay = true
-        let last = quorum.log.log.leaderEpoch(at: committedOffset - 1) ?? epoch
+        let job = committedSnapshot()
+        snapshotState.isUnderWay = job != nil
+        return job
+    }
+
+    /// `offset` with the epoch of the record before it; nil if the log does not reach that far.
+    func place(of offset: Offset) -> OffsetAndEpoch? {
+        if let id = quorum.snapshot, id.endOffset == offset { return SnapshotID(id) }
+        guard offset <= endOffset, let epoch = quorum.log.log.leaderEpoch(at: offset - 1) else { return nil }
+        return OffsetAndEpoch(offset: RaftOffset(offset), epoch: RaftEpoch(epoch))
+    }
+
+    /// A job that writes the committed metadata; nil if no snapshot can end where they do.
+    func committedSnapshot() -> SnapshotJob? {
+        guard !committed.transaction.isOpen, let end = place(of: committedOffset) else { return nil }
         return quorum.log.snapshotJob(
-            image, voters: quorum.voters(before: committedOffset).records,
-            MetadataSnapshotID(endOffset: committedOffset, epoch: last),
+            image, voters: quorum.voters(before: committedOffset).records, MetadataSnapshotID(end),
             lastTimestamp: committed.lastTimestamp)
     }
 }

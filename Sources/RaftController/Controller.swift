@@ -38,6 +38,9 @@ public final class Controller {
     var voterRequests: [VoterRequest] = []
     var ownEntry = OwnVoterEntry()
     private(set) lazy var newDisks = NewDisks(self)
+    private(set) lazy var repair = MetadataRepair(self)
+    /// Whether this process has been the active controller, and so has replayed its whole log.
+    private(set) var hasBeenActive = false
     private(set) lazy var sessions = SessionKeeper(self, timeSource: timeSource)
     /// The highest commit offset that Raft has reported. It is ahead of `committedOffset` while records are
     /// being delivered to observers.
@@ -106,7 +109,7 @@ public final class Controller {
 
     /// When `tick` must be called next, in nanoseconds of the monotonic clock; nil if no timer is pending.
     public var nextDeadlineNanoseconds: UInt64? {
-        var deadline = quorum.nextDeadline.map { UInt64(max(0, $0.wholeNanoseconds)) }
+        var deadline = (quorum.nextDeadline ?? repair.due).map { UInt64(max(0, $0.wholeNanoseconds)) }
         if let other = endpoint.nextDeadlineNanoseconds { deadline = min(deadline ?? other, other) }
         if let other = nextVoterDeadline { deadline = min(deadline ?? other, other) }
         return deadline
@@ -114,6 +117,7 @@ public final class Controller {
 
     /// Handles expired timers: those of Raft, of waiting quorum requests and of voter changes.
     public func tick() {
+        repair.tick()
         quorum.tick()
         endpoint.expire()
         tickVoters()
@@ -169,8 +173,9 @@ public final class Controller {
     /// Loads the newest snapshot and joins the quorum. Does not wait until a leader is elected.
     public func start() throws(ControllerError) {
         state = .standby
+        repair.begin()
         do {
-            committed = try quorum.load()
+            committed = try quorum.log.load()
             protectCredentials()
             observers.append(WeakObserver(observer: sessions))
             snapshotState.endOffset = committedOffset
@@ -184,6 +189,7 @@ public final class Controller {
     private func activate() {
         pendingImage = image
         state = .active
+        hasBeenActive = true
         quorum.namesDisksByItself = !image.isAdoptedFromKafka
         var own: [Decision<Void>] = []
         if committed.transaction.isOpen {
@@ -360,18 +366,26 @@ extension Controller: QuorumDriverDelegate {
         isDelivering = false
     }
 
-    private func deliver(upTo offset: Offset) {
+    private func deliver(upTo end: Offset) {
         var records: [MetadataRecord] = []
         var delta = MetadataDelta()
         var done: [Pending] = []
         if case .active = state {
-            let count = pending.firstIndex { $0.endOffset > offset } ?? pending.count
+            let count = pending.firstIndex { $0.endOffset > end } ?? pending.count
             done = Array(pending.prefix(count))
             pending.removeFirst(count)
-            records = applyCommittedWrites(done, upTo: offset, noting: &delta)
-        } else if !replay(upTo: offset, noting: &delta, { records.append($0) }) {
-            return
+            records = applyCommittedWrites(done, upTo: end, noting: &delta)
+        } else {
+            do {
+                try quorum.log.replay(into: &committed, upTo: end, noting: &delta) { records.append($0) }
+            } catch {
+                // The batches before the error are applied, and observers must hear of them.
+                reportedOffset = committedOffset
+                quorum.replayFailed(error, at: committedOffset)
+                if failure != nil { return }
+            }
         }
+        let offset = committedOffset
         if delta.changesCredentials { protectCredentials() }
         if records.isEmpty {
             for entry in observers { entry.observer?.quorumAdvanced(to: offset) }
@@ -401,19 +415,8 @@ extension Controller: QuorumDriverDelegate {
             }
         }
         committed.endOffset = offset
+        committed.endsWithBatch = true
         return records
-    }
-
-    private func replay(
-        upTo offset: Offset, noting delta: inout MetadataDelta, _ applied: (MetadataRecord) -> Void
-    ) -> Bool {
-        do {
-            try quorum.log.replay(into: &committed, upTo: offset, noting: &delta, applied: applied)
-        } catch {
-            quorumFailed(because: "\(error)")
-            return false
-        }
-        return true
     }
 
     func quorumRoleChanged(isLeader: Bool, epoch: LeaderEpoch, leaderID: Int32?) {
@@ -433,6 +436,8 @@ extension Controller: QuorumDriverDelegate {
     }
 
     func quorumInstalled(_ snapshot: LoadedMetadata) {
+        // After a repair the image may be ahead of the log. Older metadata would look like deletions.
+        guard snapshot.endOffset > committedOffset else { return }
         committed = snapshot
         protectCredentials()
         snapshotState.endOffset = snapshot.endOffset
@@ -440,9 +445,16 @@ extension Controller: QuorumDriverDelegate {
         lookAtOwnEntry()
     }
 
-    private func protectCredentials() {
+    func protectCredentials() {
         if image.credentials.hasScramCredentials { quorum.log.restrictAccess() }
     }
+
+    func quorumLeft(becauseOf damage: String) {
+        quorumRoleChanged(isLeader: false, epoch: epoch, leaderID: nil)
+        repair.noteDamage(damage)
+    }
+
+    func quorumRegainedRecords() { repair.noteWhole() }
 
     func quorumLost(because reason: String) {
         logger.log(

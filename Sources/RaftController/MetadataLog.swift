@@ -1,6 +1,7 @@
 public import Base
 public import ClusterMetadata
 public import LogStorage
+internal import RaftConsensus
 public import RecordFormat
 internal import SystemIO
 
@@ -22,6 +23,8 @@ public struct LoadedMetadata: Sendable {
     /// The offset after the last replayed record that Apache Kafka cannot read; zero if there is none. Only
     /// earlier dmq releases wrote such records.
     var unportableEndOffset = Offset.zero
+    /// Whether a batch is known to begin at `endOffset`. A snapshot of Apache Kafka may end inside one.
+    var endsWithBatch = false
 }
 
 /// `__cluster_metadata-0`: the log that holds the cluster's metadata, with its snapshots. Owned by the
@@ -44,13 +47,22 @@ public final class MetadataLog {
         return settings
     }
 
-    public let log: PartitionLog
-    let quorumState: QuorumStateFile
-    private(set) lazy var stateWriter = QuorumStateWriter(quorumState, in: log.directory)
-    let snapshots: SnapshotFiles
+    /// A repair replaces the log.
+    public private(set) var log: PartitionLog
+    let folder: MetadataFolder
+    let stateWriter: QuorumStateWriter
+    private let committedWriter: CommittedOffsetWriter
+    /// The damage that `init` has found, or nil.
+    let damageAtStart: String?
+    /// How far the log may have reached before it was damaged; nil when it has all those records again.
+    var formerEnd: OffsetAndEpoch?
+    private let manager: LogManager
     private let retention: MetadataRetention
     let logger: Logger
-    private let lane: LogLane
+
+    var snapshots: SnapshotFiles { folder.snapshots }
+    var store: LogStore { manager.store }
+    var worker: FileWorker { manager.fileWorker }
 
     /// Opens or creates the metadata log. Do this before opening the logs of partitions, because the metadata
     /// say which partitions belong to this node. `manager` then owns the log, and checkpoints and closes it.
@@ -60,39 +72,75 @@ public final class MetadataLog {
     ///     selects the first online directory.
     public init(
         in manager: LogManager, directoryPath: String? = nil, settings: LogConfiguration = settings,
-        retention: MetadataRetention = MetadataRetention(), logger: Logger
+        retention: MetadataRetention = MetadataRetention(), onLoss: MetadataLossPolicy = .refuse,
+        logger: Logger
     ) throws(MetadataLogError) {
         self.retention = retention
-        let store = manager.store
-        let online = store.onlineDirectories
-        guard
-            let opened = store.directory(holding: Self.partition)
-                ?? online.first(where: { $0.directory.path == directoryPath }) ?? online.first
-        else { throw .log(.directoryOffline(path: "log.dirs", reason: "all log directories are offline")) }
-        let directory = opened.directory
-        do {
-            log = try manager.adopt(try store.recoverLog(Self.partition, in: opened, settings: settings))
-            let metadata = LogLayout.path(log.path, LogLayout.partitionMetadata)
-            if try PartitionMetadata.read(metadata, directory.fileSystem) == nil {
-                try PartitionMetadata(topicID: .clusterMetadata).write(to: metadata, directory.fileSystem)
-            }
-            // Sync the parent directory now, so that the metadata log's folder survives a power loss. Other
-            // logs wait for their first record. But this folder also holds this node's vote in
-            // `quorum-state`, and a killed process may have created the folder without syncing it.
-            try directory.fileSystem.syncDirectory(directory.path)
-        } catch let error as LogError {
-            throw .log(error)
-        } catch let error as StateFileError {
-            throw .stateFile(error)
-        } catch let error as IOError {
-            throw .log(directory.fail(error))
-        } catch {
-            invariantFailed("an error of an unknown kind: \(error)")
-        }
-        lane = manager.lane
-        quorumState = QuorumStateFile(directory: log.path, directory.fileSystem)
-        snapshots = SnapshotFiles(directory: directory, path: log.path)
+        self.manager = manager
         self.logger = logger.named("metadata")
+        let folder = MetadataFolder(opened: try Self.directory(in: manager.store, directoryPath, onLoss))
+        self.folder = folder
+        let opening = try Self.mapping(folder.path) {
+            try MetadataOpening.atStart(folder, settings, manager.store, onLoss)
+        }
+        log = try Self.adopt(opening, manager)
+        stateWriter = QuorumStateWriter(folder, stored: opening.election)
+        committedWriter = CommittedOffsetWriter(folder, manager.fileWorker)
+        damageAtStart = opening.cause
+        formerEnd = opening.formerEnd
+    }
+
+    private static func directory(
+        in store: LogStore, _ wanted: String?, _ policy: MetadataLossPolicy
+    ) throws(MetadataLogError) -> OpenedDirectory {
+        if let holder = store.directory(holding: partition) { return holder }
+        let online = store.onlineDirectories
+        let usual = store.status.first { $0.path == wanted } ?? store.status[0]
+        // The only voter would begin an empty cluster, to which all its other logs are strays.
+        if let failure = usual.failure, !policy.namesOthers, online.contains(where: holdsLogs) {
+            throw .log(.directoryOffline(path: usual.path, reason: "it has the metadata log: \(failure)"))
+        }
+        guard let opened = online.first(where: { $0.directory.path == wanted }) ?? online.first else {
+            throw .log(.directoryOffline(path: "log.dirs", reason: "all log directories are offline"))
+        }
+        return opened
+    }
+
+    private static func holdsLogs(_ opened: OpenedDirectory) -> Bool {
+        let entries = try? opened.directory.fileSystem.contents(ofDirectory: opened.directory.path)
+        return entries?.contains { $0.kind == .directory && LogLayout.parse(directoryName: $0.name) != nil }
+            ?? true
+    }
+
+    private static func adopt(
+        _ opening: MetadataOpening, _ manager: LogManager
+    ) throws(MetadataLogError) -> PartitionLog {
+        let log: PartitionLog
+        do { log = try manager.adopt(opening.recovered) } catch { throw .log(error) }
+        log.advanceHighWatermark(to: opening.committedOffset)
+        return log
+    }
+
+    /// Continues with the files that a repair has left.
+    func reopen(_ opening: MetadataOpening) throws(MetadataLogError) {
+        log = try Self.adopt(opening, manager)
+        stateWriter.stored = opening.election
+        formerEnd = opening.formerEnd
+        storeCommittedOffset(again: true)
+    }
+
+    /// Whether no write of the log or of the files beside it is under way.
+    var isQuiet: Bool {
+        log.syncedEndOffset >= log.logEndOffset && !stateWriter.isWriting && !committedWriter.isWriting
+    }
+
+    /// Neither a crash nor a truncation removes the records below this offset.
+    var stableEndOffset: Offset { min(log.highWatermark, log.syncedEndOffset) }
+
+    /// Queues a write of `stableEndOffset`, if that has changed or `again` is set.
+    func storeCommittedOffset(again: Bool = false) {
+        if again { committedWriter.forgetFile() }
+        committedWriter.note(stableEndOffset)
     }
 
     // MARK: Reading
@@ -129,6 +177,9 @@ public final class MetadataLog {
             throw .log(error)
         } catch let error as IOError {
             throw .log(.io(error))
+        } catch let error as StateFileError {
+            if case .io(let cause) = error { throw .log(.io(cause)) }
+            throw .stateFile(error)
         } catch let error as MetadataBatchError {
             throw .unreadable(path: path, error)
         } catch {
@@ -167,7 +218,8 @@ public final class MetadataLog {
         try Self.mapping(log.path) {
             let decompressor = Decompressor()
             let first = metadata.endOffset
-            let next = try forEachBatch(from: first, below: end) { buffer, header in
+            try forEachBatch(from: first, below: end, beginsWithBatch: metadata.endsWithBatch) {
+                buffer, header in
                 let batch = buffer.bytes(0..<header.byteCount)
                 metadata.lastTimestamp = max(metadata.lastTimestamp, header.maxTimestamp)
                 try MetadataBatch.forEach(in: batch, header: header, decompressor: decompressor) {
@@ -177,32 +229,40 @@ public final class MetadataLog {
                     if offset < first || offset >= end { return }
                     try metadata.applyEntry(entry, at: offset, noting: &delta, applied)
                 }
+                // After each batch, so that a replay can continue where damage has stopped it.
+                metadata.endOffset = min(header.nextOffset, end)
+                metadata.endsWithBatch = header.nextOffset <= end
             }
-            metadata.endOffset = max(first, min(next, end))
         }
     }
 
-    /// Calls `body` with each batch below `end`, starting with the one that contains `offset`. All calls
-    /// share one buffer, so `body` must not keep it.
-    /// - Returns: the offset after the last batch.
-    @discardableResult
+    /// Calls `body` with each batch below `end`, starting with the one that contains `offset`, after checking
+    /// its checksum, offset and epoch. All calls share one buffer, so `body` must not keep it.
+    /// - Parameter byteLimit: ends the calls before a batch that would exceed it, unless that is the first.
     func forEachBatch(
-        from offset: Offset, below end: Offset, _ body: (IOBuffer, RecordBatchHeader) throws -> Void
-    ) throws -> Offset {
-        var next = offset
+        from offset: Offset, below end: Offset, beginsWithBatch: Bool = false, byteLimit: Int = .max,
+        _ body: (IOBuffer, RecordBatchHeader) throws -> Void
+    ) throws {
+        var (next, byteCount) = (offset, 0)
+        func misplaced() -> MetadataLogError { .misplacedBatch(path: log.path, offset: next) }
         while next < end {
             let read = try log.read(
-                from: next, maximumByteCount: MetadataBatch.maximumByteCount, limit: .logEnd)
-            guard let slice = read.slice else { break }
+                from: next, maximumByteCount: min(byteLimit, MetadataBatch.maximumByteCount), limit: .logEnd)
+            guard let slice = read.slice, slice.byteCount > 0 else { throw misplaced() }
             var batches = BatchFile(
                 file: slice.file, from: slice.position,
                 endPosition: slice.position + Int64(slice.byteCount))
-            while next < end, let (buffer, header) = try batches.next() {
+            while next < end, let (buffer, header) = try batches.nextVerified() {
+                let mayBeInside = next == offset && !beginsWithBatch
+                guard header.baseOffset == next || mayBeInside && header.baseOffset < next,
+                    header.nextOffset > next, header.partitionLeaderEpoch == log.leaderEpoch(at: next)
+                else { throw misplaced() }
+                byteCount += header.byteCount
+                if byteCount > byteLimit, next > offset { return }
                 try body(buffer, header)
                 next = header.nextOffset
             }
         }
-        return next
     }
 
     // MARK: Writing
@@ -241,5 +301,5 @@ public final class MetadataLog {
         try log.deleteOldSegments()
     }
 
-    var now: Timestamp { Timestamp(lane.timeSource.wallClockMilliseconds()) }
+    var now: Timestamp { Timestamp(manager.lane.timeSource.wallClockMilliseconds()) }
 }

@@ -63,6 +63,35 @@ struct SnapshotFiles {
         try file.sync(.full)
     }
 
+    /// Verifies a snapshot without building its image, and returns what is wrong with it; nil if nothing is.
+    /// - Parameter readsDisk: drops the file from the page cache first.
+    func damage(of id: MetadataSnapshotID, readsDisk: Bool = false) throws(IOError) -> String? {
+        do {
+            let file = try fileSystem.open(LogLayout.path(path, id.fileName), .read)
+            var batches = BatchFile(file: file, endPosition: try file.byteCount())
+            if readsDisk { file.advise(.dontNeed, 0..<batches.endPosition) }
+            var last: RecordBatchHeader?
+            var hasFooter = false
+            while let (buffer, header) = try batches.nextVerified() {
+                if let last,
+                    last.nextOffset != header.baseOffset
+                        || last.partitionLeaderEpoch != header.partitionLeaderEpoch
+                {
+                    return "\(id.fileName): a batch header before position \(batches.position) is damaged"
+                }
+                last = header
+                guard batches.position == batches.endPosition, header.attributes.isControl else { continue }
+                try MetadataBatch.forEach(
+                    in: buffer.bytes(0..<header.byteCount), header: header, decompressor: Decompressor()
+                ) { entry, _ in hasFooter = entry == .control(.snapshotFooter) }
+            }
+            return hasFooter ? nil : "\(id.fileName): \(MetadataSnapshotError.missingFooter)"
+        } catch {
+            if let cause = error as? IOError, !cause.meansDamage { throw cause }
+            return "\(id.fileName): \(error)"
+        }
+    }
+
     /// Reads a complete snapshot into memory.
     func read(_ id: MetadataSnapshotID) throws(SnapshotFileError) -> LoadedMetadata {
         try read(id, named: id.fileName)
@@ -179,6 +208,15 @@ struct BatchFile {
         self.file = file
         self.position = position
         self.endPosition = endPosition
+    }
+
+    /// As `next`, and checks the batch's checksum.
+    mutating func nextVerified() throws -> (IOBuffer, RecordBatchHeader)? {
+        guard let (buffer, header) = try next() else { return nil }
+        do { try RecordBatch.validate(buffer.bytes(0..<header.byteCount), header: header) } catch {
+            throw MetadataBatchError.batch(error)
+        }
+        return (buffer, header)
     }
 
     /// Reads the next batch into the start of the buffer, which the next call overwrites. Nil at the end.

@@ -38,6 +38,8 @@ public final class SnapshotJob: @unchecked Sendable {
     let logByteCount: Int64
     /// Set by `write`: the error, or the offset before which the log may be deleted (nil: delete nothing).
     private(set) var result: Result<Offset?, IOError>?
+    /// Set by `write` if a snapshot that was to be kept is damaged. Nothing is deleted then.
+    private(set) var damage: String?
 
     init(
         _ id: MetadataSnapshotID, _ image: MetadataImage, voters: [KRaftVoter]?, lastTimestamp: Timestamp,
@@ -56,11 +58,16 @@ public final class SnapshotJob: @unchecked Sendable {
     /// Writes and syncs the snapshot, then deletes old snapshots beyond the retention limits.
     public func write() {
         do throws(IOError) {
-            try files.write(image, voters: voters, id, lastTimestamp: lastTimestamp, now: now)
+            try writeFile()
             result = .success(try removeOld())
         } catch {
             result = .failure(error)
         }
+    }
+
+    /// Writes and syncs the snapshot, and deletes nothing.
+    func writeFile() throws(IOError) {
+        try files.write(image, voters: voters, id, lastTimestamp: lastTimestamp, now: now)
     }
 
     private func removeOld() throws(IOError) -> Offset? {
@@ -77,6 +84,12 @@ public final class SnapshotJob: @unchecked Sendable {
             guard kept < Self.keptCount || isWithinSize && isYoung else { break }
             kept += 1
         }
+        guard kept >= Self.keptCount else { return nil }
+        // The two newest snapshots, and the one at which the log will start, replace what is deleted.
+        for index in Set([0, 1, kept - 1]).sorted() where damage == nil {
+            damage = try files.damage(of: all[index], readsDisk: true)
+        }
+        if damage != nil { return nil }
         try files.remove(Array(all.dropFirst(kept)))
         return all[kept - 1].endOffset
     }

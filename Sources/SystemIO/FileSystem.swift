@@ -130,7 +130,7 @@ public protocol File: AnyObject, Sendable {
 extension File {
     /// As `allocate`, but where that is not supported the bytes are written: zeros, or those that are there.
     ///
-    /// For files that are mapped. Storing into a block that is not allocated ends the process (SIGBUS) when
+    /// For files that are mapped. Storing into a block that is not allocated fails the mapping (SIGBUS) when
     /// the disk is full.
     public func allocateOrWrite(_ range: Range<Int64>) throws(IOError) {
         do {

@@ -119,7 +119,7 @@ public final class PosixFile: File {
     }
 
     public func map(byteCount: Int, _ access: MapAccess) throws(IOError) -> MappedRegion {
-        // Touching a mapped page past the end of the file kills the process with SIGBUS: refuse it here.
+        // Touching a mapped page past the end of the file fails the mapping with SIGBUS: refuse it here.
         let fileByteCount = try self.byteCount()
         if byteCount < 0 || Int64(byteCount) > fileByteCount {
             throw IOError(.map, path, .invalidArgument)

@@ -1,4 +1,5 @@
 internal import Base
+internal import CShims
 internal import Glibc
 
 /// A mapping of the kernel's: unmaps when the last `MappedRegion` on it is gone.
@@ -7,11 +8,14 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
     private let base: UnsafeMutableRawPointer
     private let byteCount: Int
     private let path: String
+    /// Turns SIGBUS into an entry of `MappingFaults`.
+    private let faultGuard: OpaquePointer
 
     private init(base: UnsafeMutableRawPointer, byteCount: Int, path: String) {
         self.base = base
         self.byteCount = byteCount
         self.path = path
+        faultGuard = dmq_guard_mapping(base, byteCount, path)
     }
 
     /// Maps the first `byteCount` bytes of an open file, shared. Zero bytes map nothing, which the kernel
@@ -35,6 +39,7 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
         byteCount: 1, alignment: 1)
 
     deinit {
+        dmq_release_mapping_guard(faultGuard)
         if byteCount == 0 { return }
         let error = SystemCall.once { munmap(base, byteCount) }
         invariant(
@@ -49,6 +54,7 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
         // msync wants its start on a page.
         let start = range.lowerBound & ~(PageResidency.pageByteCount - 1)
         _ = try SystemCall.run(.sync, path) { msync(base + start, range.upperBound - start, MS_SYNC) }
+        if dmq_mapping_has_failed(faultGuard) != 0 { throw IOError(.sync, path, .inputOutput) }
     }
 
     func isCached(byteCount: Int) -> Bool { PageResidency.isResident(base, byteCount: byteCount) ?? true }

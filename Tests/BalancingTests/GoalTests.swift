@@ -119,6 +119,25 @@ struct HealingTests {
         #expect(Set(cluster.history.map(\.reason)) == [.lostBroker])
     }
 
+    @Test func onlyTheReplicasOfAFailedDiskAreRestoredAfterFifteenMinutes() {
+        var cluster = ModelCluster(brokerCount: 4)
+        cluster.addTopic("events", [[1, 2, 3], [3, 2, 4], [4, 1, 2], [2]])
+        for (number, inSync) in [(0, [Int32(1), 3]), (3, [])] {
+            cluster.state.topics[0].partitions[number].offline = [2]
+            cluster.state.topics[0].partitions[number].inSync = inSync
+            cluster.state.topics[0].partitions[number].leader = inSync.first
+        }
+        cluster[broker: 2].directoriesAgeMilliseconds = 14 * 60_000
+        let waiting = Planner.plan(cluster.state)
+        #expect(waiting.blockers.contains(Blocker(.failedDirectory(2, remainingMilliseconds: 60_000))))
+        #expect(!waiting.moves.contains { $0.reason == .lostBroker })
+        cluster[broker: 2].directoriesAgeMilliseconds = 15 * 60_000
+        let plan = Planner.plan(cluster.state)
+        #expect(plan.moves.filter { $0.reason == .lostBroker }.map(\.replicas) == [[1, 4, 3]])
+        // The only copy of a partition stays where it is.
+        #expect(plan.blockers.map(\.cause) == [.noLeader])
+    }
+
     @Test func aBrokerThatIsNotRegisteredIsLost() {
         var cluster = cluster()
         cluster.stop(1, minutesAgo: 0)

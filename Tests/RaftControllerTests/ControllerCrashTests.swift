@@ -125,6 +125,7 @@ struct ControllerCrashTests {
         fixture.disk.liftFaults()
         let again = try fixture.start()
         check(again.controller.image, promises.value, "seed \(seed), crash at change \(change ?? 0)")
+        #expect(fixture.sink.lines(containing: "metadata log damaged") == [])
         // And it goes on.
         _ = try again.run(CreateTopics(topics: [.init(name: "after")]))
         return nil
@@ -146,6 +147,7 @@ struct ControllerCrashTests {
         for round in 0..<6 {
             let process = try fixture.start()
             check(process.controller.image, promises.value, "seed \(seed), round \(round)")
+            #expect(fixture.sink.lines(containing: "metadata log damaged") == [])
             for _ in 0..<8 {
                 turn(process, promises, &number, &generator)
                 process.lane.flush()

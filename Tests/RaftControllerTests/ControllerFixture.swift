@@ -44,7 +44,9 @@ final class ControllerFixture {
                 return UniqueID(high: next, low: next)
             }
             manager = LogManager(store: store, lane: lane)
-            log = try MetadataLog(in: manager, settings: fixture.settings, logger: logger)
+            log = try MetadataLog(
+                in: manager, settings: fixture.settings, onLoss: .fetch(fixture.configuration), logger: logger
+            )
             controller = Controller(
                 log: log, configuration: fixture.configuration, timeSource: fixture.clock, seed: seed,
                 logger: logger)

@@ -1,19 +1,23 @@
 internal import Base
 
-/// Takes replicas off brokers that are lost or drained, also replicas that were placed by hand.
+/// Takes replicas off brokers that are lost or drained, and off log directories that stay failed; also
+/// replicas that were placed by hand.
 struct Evacuation {
-    /// By broker.
+    /// By replica.
     private let mustLeave: [Bool]
     private let usualLimit: Double
 
-    static func plan(_ layout: inout Layout, includesLost: Bool) {
-        let mustLeave = layout.brokers.map { $0.isDraining || $0.isLost && includesLost }
-        guard mustLeave.indices.contains(where: { mustLeave[$0] && layout.replicaCounts[$0] > 0 }) else {
-            return
+    static func plan(_ layout: inout Layout, _ options: PlanOptions, includesLost: Bool) {
+        let withLostDisks = includesLost ? brokersWithLostDisks(&layout, options) : []
+        let mustLeave = layout.replicas.map { replica in
+            let broker = layout.brokers[replica.broker]
+            return broker.isDraining || broker.isLost && includesLost
+                || replica.isOffline && withLostDisks.contains(replica.broker)
         }
+        guard mustLeave.contains(true) else { return }
         let goal = Evacuation(mustLeave: mustLeave, usualLimit: layout.disks.usualLimit(layout.holders))
         let affected = layout.partitions.indices.filter { partition in
-            layout.partitions[partition].replicas.contains { mustLeave[layout.replicas[$0].broker] }
+            layout.partitions[partition].replicas.contains { mustLeave[$0] }
         }
         // The partitions with the fewest copies are the nearest to being lost.
         let inSyncCounts = layout.partitions.map { $0.replicas.count - $0.outOfSyncCount }
@@ -22,14 +26,31 @@ struct Evacuation {
         }
     }
 
+    /// A failed disk gets as much time to return as an absent broker. Until then it is a blocker.
+    private static func brokersWithLostDisks(_ layout: inout Layout, _ options: PlanOptions) -> Set<Int> {
+        var lost: Set<Int> = []
+        for broker in Set(layout.replicas.lazy.filter(\.isOffline).map(\.broker)).sorted() {
+            let state = layout.cluster.brokers[broker]
+            let remaining =
+                options.lostBrokerMilliseconds?.subtractingSaturated(state.directoriesAgeMilliseconds) ?? .max
+            if remaining <= 0 {
+                lost.insert(broker)
+            } else if state.drain == nil {
+                layout.plan.blockers.append(
+                    Blocker(.failedDirectory(state.id, remainingMilliseconds: remaining)))
+            }
+        }
+        return lost
+    }
+
     /// One move replaces all leaving replicas of a partition: a reassignment ends only when all its replicas
     /// are in sync, so it would wait for ever for one that is on another lost broker.
     private func evacuate(_ partition: Int, _ layout: inout Layout) {
         let state = layout.partitions[partition]
-        let leaving = state.replicas.filter { mustLeave[layout.replicas[$0].broker] }
+        let leaving = state.replicas.filter { mustLeave[$0] }
         let sources = leaving.map { layout.brokers[layout.replicas[$0].broker] }
         let reason: MoveReason = sources.allSatisfy(\.isDraining) ? .drain : .lostBroker
-        let addsCopy = sources.contains { !$0.isActive }
+        let addsCopy = sources.contains { !$0.isActive } || leaving.contains { layout.replicas[$0].isOffline }
         // A move in flight is replaced only if it cannot end.
         if state.isMoving, !addsCopy { return }
         if state.isMoving, state.isPlacedByHand { return layout.block(partition, .placedByHand, reason) }
@@ -86,7 +107,9 @@ struct Evacuation {
         }
         // Fewer racks are the last resort: for a replica that is gone anyway, or when an operator drains the
         // last broker of a rack.
-        if !layout.brokers[source].isLost, open.contains(where: keepsRacks) {
+        if !layout.brokers[source].isLost, !layout.replicas[replica].isOffline,
+            open.contains(where: keepsRacks)
+        {
             let lacksSpace = open.contains { layout.brokers[$0].acceptsReplicas && keepsRacks($0) }
             return .blocked(lacksSpace ? .noSpace : .noRack)
         }

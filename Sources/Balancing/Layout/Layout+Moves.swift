@@ -20,6 +20,7 @@ extension Layout {
             tally(1, partition, leaderOn: target)
         }
         replicas[replica].broker = target
+        replicas[replica].isOffline = false
         put(partition, replica, on: disks.roomiest(of: target, for: partitions[partition].byteCount))
     }
 

@@ -54,7 +54,10 @@ extension Layout {
             }
             let isInSync = brokers[broker].isActive && state.inSync.contains(id)
             if !isInSync { outOfSyncCount += 1 }
-            replicas.append(Replica(broker: broker, disk: disk, lane: place.lane, isInSync: isInSync))
+            replicas.append(
+                Replica(
+                    broker: broker, disk: disk, lane: place.lane, isInSync: isInSync,
+                    isOffline: brokers[broker].isActive && state.offline.contains(id)))
         }
         // Every partition has a preferred leader, so a partition without replicas gets a stand-in.
         if replicas.count == start {

@@ -47,6 +47,8 @@ struct Layout {
         var disk: Int?
         let lane: Int16
         let isInSync: Bool
+        /// Its broker is active, but its log directory has failed.
+        var isOffline = false
     }
 
     static let noRack = -1

@@ -40,6 +40,8 @@ final class Balancer: @unchecked Sendable {
     private(set) var absentSince: [Int32: Int64] = [:]
     /// When the active brokers became so, as far as this controller knows.
     private var activeSince: [Int32: Int64] = [:]
+    /// The working log directories of each broker, and since when this controller knows them to be these.
+    private var directories: [Int32: (ids: [DirectoryID], since: Int64)] = [:]
 
     private(set) var outlook: Outlook?
     /// The moves of `outlook` whose partitions were held when it was made.
@@ -151,6 +153,10 @@ final class Balancer: @unchecked Sendable {
         }
         absentSince = times(absentSince, isActive: false)
         activeSince = times(activeSince, isActive: true)
+        directories = directories.filter { image.brokers[$0.key]?.directories == $0.value.ids }
+        for broker in brokers where directories[broker.id] == nil {
+            directories[broker.id] = (broker.directories, now)
+        }
     }
 
     func outdatePlan(isAsked: Bool) {
@@ -222,7 +228,8 @@ final class Balancer: @unchecked Sendable {
         return ClusterSurvey(
             image: image, steering: image.balancer, values: values, reports: reports,
             demotions: host.demotions,
-            absentSince: absentSince, avoided: Array(avoided.keys), resting: resting, nodeID: core.nodeID,
+            absentSince: absentSince, directoriesSince: directories.mapValues(\.since),
+            avoided: Array(avoided.keys), resting: resting, nodeID: core.nodeID,
             now: now)
     }
 

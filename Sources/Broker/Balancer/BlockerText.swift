@@ -21,6 +21,7 @@ struct BlockerText: Sendable {
     enum Cause: String, CaseIterable, Sendable {
         case absentBroker = "absent-broker"
         case manyAbsentBrokers = "many-absent-brokers"
+        case failedDirectory = "failed-directory"
         case demotedBroker = "demoted-broker"
         case noLoadReport = "no-load-report"
         case noLeader = "no-leader"
@@ -42,7 +43,7 @@ struct BlockerText: Sendable {
     var effect: Effect {
         switch cause {
         case .absentBroker, .manyAbsentBrokers, .demotedBroker, .noLoadReport, .noLeader, .outOfSync,
-            .failedMove:
+            .failedMove, .failedDirectory:
             .waits
         case .noBroker, .noRack, .noSpace: .blocks
         case .placedByHand:
@@ -99,13 +100,17 @@ extension BlockerText {
     private static func words(_ blocker: Blocker, restoresReplicas: Bool) -> (Cause, String, String) {
         let partitions = subject(blocker.partitionCount, blocker.example)
         let held = "\(partitions) cannot move"
-        switch blocker.cause {
-        case .absentBroker(let id, let remaining):
-            let future =
-                restoresReplicas
+        func future(_ remaining: Int64) -> String {
+            restoresReplicas
                 ? "; in \(text(milliseconds: remaining)) its replicas are restored elsewhere" : ""
+        }
+        switch blocker.cause {
+        case .failedDirectory(let id, let remaining):
+            let message = "a log directory of broker \(id) has failed\(future(remaining))"
+            return (.failedDirectory, message, "repair or replace the disk, then restart the broker")
+        case .absentBroker(let id, let remaining):
             return (
-                .absentBroker, "broker \(id) is absent\(future)",
+                .absentBroker, "broker \(id) is absent\(future(remaining))",
                 "start it, or if it is gone for good: dmq broker drain \(id)"
             )
         case .manyAbsentBrokers(let ids):

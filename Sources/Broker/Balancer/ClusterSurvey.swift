@@ -3,6 +3,7 @@ internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
+internal import RaftController
 internal import RecordFormat
 internal import Settings
 
@@ -17,6 +18,8 @@ struct ClusterSurvey: Sendable {
     let demotions: [Int32: [Demotion]]
     /// When each broker that is not active was last so.
     let absentSince: [Int32: Int64]
+    /// When the working log directories of each broker last changed.
+    let directoriesSince: [Int32: Int64]
     /// Brokers on which a copy has stalled recently.
     let avoided: [Int32]
     let resting: [TopicPartition: Int64]
@@ -58,6 +61,7 @@ struct ClusterSurvey: Sendable {
         if !broker.isActive {
             state.presence = .absent(milliseconds: now.subtractingSaturated(absentSince[broker.id] ?? now))
         }
+        state.directoriesAgeMilliseconds = now.subtractingSaturated(directoriesSince[broker.id] ?? now)
         state.isCordoned = image.isCordoned(broker) || avoided.contains(broker.id)
         state.drain = steering.drains[broker.id].map { drain in
             drain.replacement.map(BrokerState.Drain.to) ?? BrokerState.Drain.toAnyBroker
@@ -102,6 +106,10 @@ struct ClusterSurvey: Sendable {
             state.inSync = partition.inSyncReplicas
             state.adding = partition.addingReplicas
             state.removing = partition.removingReplicas
+            state.offline = partition.replicas.filter { id in
+                !state.inSync.contains(id)
+                    && image.brokers[id].map { $0.isActive && !$0.hasDirectory(of: partition) } == true
+            }
             state.leader = partition.leader == PartitionImage.noLeader ? nil : partition.leader
             // The planner may replace a move in flight unless a user has asked for it.
             let isMoving = !state.adding.isEmpty || !state.removing.isEmpty
@@ -184,7 +192,10 @@ struct Outlook: Sendable {
         hasWork = !entries.isEmpty || figures.hasMovesInFlight
         hasTraffic = figures.rows.contains { $0.bytesInPerSecond > 0 || $0.bytesOutPerSecond > 0 }
         nextLossMilliseconds = plan.blockers.compactMap { blocker -> Int64? in
-            if case .absentBroker(_, let remaining) = blocker.cause { remaining } else { nil }
+            switch blocker.cause {
+            case .absentBroker(_, let remaining), .failedDirectory(_, let remaining): remaining
+            default: nil
+            }
         }.min()
     }
 }

@@ -2,6 +2,7 @@ internal import Base
 internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
+internal import LogStorage
 internal import NodeLinks
 internal import RaftController
 internal import RecordFormat
@@ -51,6 +52,7 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
     private(set) lazy var directories = DirectoryReporter(core, self)
     private(set) lazy var loads = LoadReporter(core, self)
     private(set) lazy var kafka = KafkaControllers(quorumMember)
+    private lazy var strays = StrayWatch(core.logs.store, workers)
     /// Nil unless this node is the active controller, and Kafka runs no node.
     private(set) var balancer: Balancer?
     var balancerCounts = BalancerCounts()
@@ -354,16 +356,29 @@ final class ControllerHost: MetadataObserver, ControllerClient, @unchecked Senda
             [LogField("node", own), LogField("cluster", stored), LogField("hint", "dmq config set")])
     }
 
-    /// Writes a snapshot if one is due. About once a second.
+    /// Verifies the files of the metadata log on another thread, and begins the repair if one is damaged.
+    /// - Parameter then: called on this lane. The repair may still be under way.
+    func verifyMetadataLog(then: @escaping (MetadataLogIntegrity) -> Void) {
+        controller.verifyMetadataLog(on: { [self] _, work, done in awaitFiles(work, then: done) }, then: then)
+    }
+
+    /// Writes a snapshot if one is due, and looks after stray logs. About once a second.
     func maintain() {
+        strays.update(controller)
         guard let job = controller.beginMaintenance() else { return }
+        awaitFiles({ job.write() }, then: { [self] in controller.finish(job) })
+    }
+
+    /// Snapshots and verifications share one thread, so that no snapshot is deleted while it is verified.
+    private func awaitFiles(_ work: @escaping @Sendable () -> Void, then: @escaping () -> Void) {
+        nonisolated(unsafe) let then = then
         let lane = core.lane
-        let isSent = workers.submit(for: .metadataSnapshots) { [self] in
-            job.write()
-            lane.perform { [self] in controller.finish(job) }
+        let isSent = workers.submit(for: .metadataSnapshots) {
+            work()
+            lane.perform { then() }
         }
         if isSent { return }
-        job.write()
-        controller.finish(job)
+        work()
+        then()
     }
 }

@@ -29,6 +29,7 @@ final class LocalQuorumMember: TimerHandler {
             log = try MetadataLog(
                 in: core.logs, directoryPath: configuration.metadataDirectoryPath,
                 settings: configuration.metadataLog, retention: configuration.metadataRetention,
+                onLoss: .fetch(configuration.controller),
                 logger: logger)
         } catch {
             throw .log(error)

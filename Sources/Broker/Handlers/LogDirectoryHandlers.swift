@@ -60,6 +60,8 @@ enum LogDirectoryHandlers {
             let results = context.core.configuration.directoryPaths.map { path in
                 var result = describe(path, byDirectory[path] ?? [], context)
                 result.lostRecordCount = answers.reduce(0) { $0 + ($1.lost[path] ?? 0) }
+                // The protocol wants tags in ascending order.
+                result.unknownTaggedFields.sort { $0.tag < $1.tag }
                 return result
             }
             var response = DescribeLogDirsResponse(results: results)
@@ -122,6 +124,8 @@ enum LogDirectoryHandlers {
             }, totalBytes: space.total, usableBytes: space.available,
             isCordoned: context.core.logs.cordonedPaths.contains(path))
         answer.troubleCode = opened.directory.trouble?.rawValue
+        let strays = opened.directory.strays.known
+        if !strays.isEmpty { answer.strayByteCount = strays.reduce(0) { $0 + $1.byteCount } }
         return answer
     }
 

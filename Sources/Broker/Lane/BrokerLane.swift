@@ -3,6 +3,7 @@ internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import Replication
 internal import Security
@@ -209,7 +210,11 @@ final class BrokerLane: @unchecked Sendable {
     func applyMetadataChange(_ change: MetadataChange) {
         switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
-        case .image(let image, let offset): follow(core.replaceMetadata(image, upTo: offset))
+        case .image(let image, let offset):
+            // A recovered quorum may lack a replica merely because its survivor had not heard of it.
+            core.logs.keepsDeletedLogs = QuorumRecovery.liesBetween(core.metadataOffset, offset)
+            follow(core.replaceMetadata(image, upTo: offset))
+            core.logs.keepsDeletedLogs = false
         case .quorum(let state): core.quorum = state
         case .peers(let view): follow(view)
         }

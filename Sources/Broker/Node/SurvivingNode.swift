@@ -25,9 +25,10 @@ public final class SurvivingNode {
     public var clusterID: String { store.clusterID }
 
     /// Opens the directories and reads the metadata log. Like a start, that repairs the traces of a crash.
+    /// - Parameter acceptsLoss: uses a damaged log up to its damage, and sets the rest aside.
     public init(
         _ configuration: BrokerConfiguration, fileSystem: any FileSystem, timeSource: any TimeSource,
-        logger: Logger
+        acceptsLoss: Bool = false, logger: Logger
     ) throws(Failure) {
         // Opening would format what is missing.
         let isFormatted = configuration.directoryPaths.allSatisfy { DirectoryFormat.exists($0, fileSystem) }
@@ -48,7 +49,7 @@ public final class SurvivingNode {
         let logs = LogManager(store: store, lane: LogLane(queue: queue, timeSource: timeSource))
         let found: (recovery: QuorumRecovery, directoryID: DirectoryID)
         do {
-            found = try Self.read(logs, configuration, logger)
+            found = try Self.read(logs, configuration, acceptsLoss ? .accept : .refuse, logger)
         } catch {
             Self.close(logs)
             throw Failure("\(error)")
@@ -61,11 +62,13 @@ public final class SurvivingNode {
     }
 
     private static func read(
-        _ logs: LogManager, _ configuration: BrokerConfiguration, _ logger: Logger
+        _ logs: LogManager, _ configuration: BrokerConfiguration, _ onLoss: MetadataLossPolicy,
+        _ logger: Logger
     ) throws -> (recovery: QuorumRecovery, directoryID: DirectoryID) {
         guard let directoryID = logs.store.directory(holding: MetadataLog.partition)?.properties.directoryID
         else { throw QuorumRecovery.Failure.noMetadata }
-        let log = try MetadataLog(in: logs, settings: configuration.metadataLog, logger: logger)
+        let log = try MetadataLog(
+            in: logs, settings: configuration.metadataLog, onLoss: onLoss, logger: logger)
         return (try QuorumRecovery(log, configured: configuration.controller.voters), directoryID)
     }
 

@@ -50,3 +50,22 @@ typedef void (*dmq_crash_reporter)(int signal, const char *thread, const dmq_fra
 /// Calls `reporter` on the thread that gets SIGILL, SIGTRAP, SIGSEGV, SIGBUS or SIGFPE, once in the life of
 /// the process. Then the signal takes the course that it would have taken.
 void dmq_report_crashes(dmq_crash_reporter reporter);
+
+/// Keeps SIGBUS in one mapped file from ending the process. The mapping shows zeros after a fault.
+typedef struct dmq_mapping_guard dmq_mapping_guard;
+
+dmq_mapping_guard *dmq_guard_mapping(void *base, size_t length, const char *path);
+
+/// Must be called before munmap(2).
+void dmq_release_mapping_guard(dmq_mapping_guard *guard);
+
+int dmq_mapping_has_failed(dmq_mapping_guard *guard);
+
+/// For handlers of SIGBUS. Returns 1 if `address` is in a guarded mapping and the access may be repeated.
+int dmq_absorb_mapping_fault(const void *address);
+
+/// The number of guarded mappings that have failed in this process.
+long dmq_failed_mapping_count(void);
+
+/// The file of a failed mapping. `number` counts from 0 and must be below `dmq_failed_mapping_count`.
+const char *dmq_failed_mapping_path(long number);

@@ -76,6 +76,7 @@ extension LogDirectoryDescription {
             result.errorCode == .none ? nil : "\(result.errorCode.name): \(result.errorCode.message)"
         totalByteCount = result.totalBytes < 0 ? nil : result.totalBytes
         usableByteCount = result.usableBytes < 0 ? nil : result.usableBytes
+        strayByteCount = result.strayByteCount
         trouble = result.troubleCode.flatMap { Trouble(rawValue: $0) }
         lostRecordCount = result.lostRecordCount
         replicas = result.topics.flatMap { topic in

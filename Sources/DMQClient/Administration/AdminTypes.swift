@@ -164,6 +164,8 @@ public struct LogDirectoryDescription: Sendable {
     /// Committed or possibly committed records that its replicas have cut off within the last day, because a
     /// new leader did not have them. Kafka's brokers do not report it.
     public let lostRecordCount: Int64
+    /// The size of its folders with the suffix `-stray`; nil if it has none, or the broker does not tell.
+    public let strayByteCount: Int64?
     public let replicas: [Replica]
     /// The same for all directories of a broker; nil without tiered storage, and from Kafka's brokers.
     public let remoteStorage: RemoteStorageDescription?

@@ -604,6 +604,22 @@ public enum SteppedDownField {
     }
 }
 
+/// In `DescribeLogDirsResponse.DescribeLogDirsResult`: The size of the folders with the suffix -stray. Left
+/// out if there are none.
+public enum StrayBytesField {
+    public static let tag: UInt32 = 10009
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `FetchRequest.FetchPartition`: All records before this offset are on the follower's stable storage.
 /// For Kafka's followers, which do not send it, the fetch offset counts.
 public enum SyncedEndOffsetField {

@@ -117,7 +117,8 @@ public struct MovePartitions: ControllerCommand {
         let counted = partition.replicas.filter { id in
             !partition.removingReplicas.contains(id)
                 && (!step.isEvacuation
-                    || image.brokers[id]?.isActive == true && image.balancer.drains[id] == nil)
+                    || image.brokers[id].map { $0.isActive && $0.hasDirectory(of: partition) } == true
+                        && image.balancer.drains[id] == nil)
         }
         if rackCount(step.replicas) < rackCount(counted) { throw Self.refusal("it would be in fewer racks") }
     }

@@ -5,26 +5,6 @@ internal import RaftConsensus
 internal import RecordFormat
 internal import SystemIO
 
-/// Receives the events of a `QuorumDriver`, on the driver's lane.
-protocol QuorumDriverDelegate: AnyObject {
-    /// Called when all records below `offset` are committed.
-    func quorumCommitted(upTo offset: Offset)
-    /// Called when this node's role, epoch or leader changes; `leaderID` is nil while no leader is known. A
-    /// deposed leader is not told whether the records that it proposed were committed.
-    func quorumRoleChanged(isLeader: Bool, epoch: LeaderEpoch, leaderID: Int32?)
-    /// Called when a snapshot from the leader replaces the log. The whole snapshot is committed.
-    func quorumInstalled(_ snapshot: LoadedMetadata)
-    /// Called when a full disk may have lost uncommitted records. The node leaves the quorum until `resume`.
-    func quorumLost(because reason: String)
-    /// Called when this node leaves the quorum for good, after a disk failure or a violation of Raft's rules.
-    func quorumFailed(because reason: String)
-}
-
-/// Sends Raft messages to the other members of the quorum. Any message may be lost.
-protocol QuorumMessenger: AnyObject {
-    func send(_ message: RaftMessage)
-}
-
 /// Connects the Raft state machine, `RaftNode`, to the disk and the network. The driver performs the writes
 /// and sends that `RaftNode` requests, in order, and reports when they are done. Runs on the controller's
 /// thread.
@@ -39,8 +19,10 @@ final class QuorumDriver: PartitionLogObserver {
     /// changes.
     private var deadline: Duration?
     private var isDeadlineKnown = false
-    /// The last known voters, for use while `node` is nil.
-    private var lastVoters: Quorum
+    /// Raft's last view of the log, for use while `node` is nil.
+    private var lastView: RaftLogView?
+    /// Set from the discovery of damage until the files are rebuilt.
+    private var damage: String?
     private var generator: SeededGenerator
     /// The log changes that wait for a sync, each with the log end offset after it.
     private var unsynced = Backlog<(ticket: LogTicket, endOffset: Offset)>()
@@ -73,7 +55,6 @@ final class QuorumDriver: PartitionLogObserver {
     ) {
         self.log = log
         self.member = member
-        lastVoters = member.configuredVoters
         self.timeSource = timeSource
         self.generator = generator
         self.logger = logger.named("quorum")
@@ -93,8 +74,8 @@ final class QuorumDriver: PartitionLogObserver {
     /// Whether this node handles Raft messages. False before `start`, and from a failed write until `resume`.
     var takesPart: Bool { node != nil }
 
-    /// Whether this node is the only voter.
-    var isOnlyVoter: Bool { voters.voters.map(\.key.id) == [member.replica.id] }
+    /// Whether this node is the only voter. A log that has lost records may not name the others.
+    var isOnlyVoter: Bool { log.formerEnd == nil && voters.voters.map(\.key.id) == [member.replica.id] }
 
     /// A description of the current leader, for NOT_CONTROLLER error messages.
     var describedLeader: String {
@@ -112,38 +93,29 @@ final class QuorumDriver: PartitionLogObserver {
 
     // MARK: Starting and stopping
 
-    /// Loads the newest valid snapshot, whose records are all committed.
-    func load() throws(MetadataLogError) -> LoadedMetadata { try log.load() }
-
     /// Joins the quorum. If this node is the only voter, it is the leader on return, though it may not have
     /// committed a record of its epoch yet.
     func start(_ loaded: LoadedMetadata) throws(MetadataLogError) {
         log.log.observer = self
-        try takePart(loaded)
-    }
-
-    private func takePart(_ loaded: LoadedMetadata) throws(MetadataLogError) {
-        let stored: QuorumState?
-        do { stored = try log.quorumState.read() } catch { throw .stateFile(error) }
+        let stored = log.stateWriter.stored.file
         let view = try log.view(loaded, configured: member.configuredVoters)
-        // If `quorum-state` lists voters (only its version 0 does), they must match the voters of the log.
-        let voters = view.voters.quorum
-        if let named = stored?.voters, !named.isEmpty, Set(named) != Set(voters.voters.map(\.key.id)) {
-            throw .otherVoters(path: log.log.path, found: named, expected: voters.voters.map(\.key.id))
-        }
+        let promise = try log.promise(of: member.replica, view)
         unsynced = Backlog()
-        unread = []
         appendsAsLeader = false
         resumeTime = nil
         life += 1
+        highWatermark = min(highWatermark, endOffset)
         node = RaftNode(
-            replica: member.replica, promise: stored.map { QuorumPromise($0) } ?? QuorumPromise(), log: view,
+            replica: member.replica, promise: promise, log: view,
             configuration: member.raft, generator: SeededGenerator(seed: generator.next()), now: now)
         if let old = stored?.leaderEpoch, let new = node?.promise.epoch, new.rawValue < old.rawValue {
             logger.log(.warn, "unusable quorum epoch replaced", [LogField("old", old), LogField("new", new)])
         }
+        if let end = log.formerEnd { node?.noteLostRecords(upTo: end) }
         node?.namesDisksByItself = namesDisksByItself
         node?.minimumBackoffFactor = minimumBackoffFactor
+        // Raft postpones the election of the only voter while a write of its epoch is queued.
+        run()
         tick()
     }
 
@@ -152,16 +124,26 @@ final class QuorumDriver: PartitionLogObserver {
     @discardableResult
     func resume() -> Bool {
         if node != nil { return true }
-        if failure != nil || log.stateWriter.isWriting || log.log.directory.isFull { return false }
+        if failure != nil || damage != nil || log.stateWriter.isWriting || log.log.directory.isFull {
+            return false
+        }
         do throws(MetadataLogError) {
             // Sync first: the failed write truncated the log, and a new `RaftNode` assumes a durable log.
             do { try log.log.syncNow() } catch { throw .log(error) }
-            try takePart(try log.load())
+            try start(try log.load())
         } catch {
             logger.log(.warn, "metadata log cannot be reloaded yet", [LogField("reason", error)])
+            if error.isDamage { noteDamage("\(error)") }
             return false
         }
         return node != nil
+    }
+
+    /// Rejoins the quorum with the log that a repair has opened.
+    func resumeAfterRepair() {
+        damage = nil
+        resumeTime = now + Self.resumeInterval
+        resume()
     }
 
     func stop() {
@@ -171,7 +153,8 @@ final class QuorumDriver: PartitionLogObserver {
 
     private func end() {
         life += 1
-        lastVoters = voters
+        lastView = node?.log ?? lastView
+        unread = []
         node = nil
         appendsAsLeader = false
         resumeTime = nil
@@ -260,7 +243,10 @@ final class QuorumDriver: PartitionLogObserver {
     var description: QuorumDescription? { node?.describeQuorum(now: now) }
 
     /// The current voters, including a change that is not committed yet.
-    var voters: Quorum { node?.log.voters.quorum ?? lastVoters }
+    var voters: Quorum { node?.log.voters.quorum ?? lastView?.voters.quorum ?? member.configuredVoters }
+
+    /// The newest snapshot.
+    var snapshot: MetadataSnapshotID? { (node?.log ?? lastView)?.snapshot.map { MetadataSnapshotID($0) } }
 
     /// This node's most recent entry in the voter set; nil if it is no voter with this disk. A voter that is
     /// being removed keeps its entry until the removal is committed.
@@ -274,7 +260,7 @@ final class QuorumDriver: PartitionLogObserver {
 
     /// The voter set that was in effect just before `offset`.
     func voters(before offset: Offset) -> Quorum {
-        node?.log.voters(before: RaftOffset(offset)) ?? member.configuredVoters
+        (node?.log ?? lastView)?.voters(before: RaftOffset(offset)) ?? member.configuredVoters
     }
 
     /// Whether this node knows that all records before `offset` are committed.
@@ -322,6 +308,13 @@ final class QuorumDriver: PartitionLogObserver {
             let life = life
             for effect in effects where life == self.life { perform(effect) }
         }
+        guard node != nil else { return }
+        if let damage {
+            leave(becauseOf: damage)
+        } else if log.formerEnd != nil, node?.lostLogEnd == nil {
+            log.formerEnd = nil
+            delegate?.quorumRegainedRecords()
+        }
     }
 
     private func perform(_ effect: RaftEffect) {
@@ -354,9 +347,11 @@ final class QuorumDriver: PartitionLogObserver {
     /// that records are committed before it has written them, and cannot read them until then.
     private func reportCommitted() {
         let offset = min(highWatermark, log.log.writtenEndOffset)
+        if damage != nil { return }
+        log.log.advanceHighWatermark(to: offset)
+        log.storeCommittedOffset()
         if offset <= reportedOffset { return }
         reportedOffset = offset
-        log.log.advanceHighWatermark(to: offset)
         delegate?.quorumCommitted(upTo: offset)
     }
 
@@ -411,34 +406,16 @@ final class QuorumDriver: PartitionLogObserver {
 
     private func send(_ message: RaftMessage) {
         guard let messenger else { return }
-        var message = message
         do {
-            switch message.body {
-            case .fetchAnswer(var answer):
-                guard case .read(let from, let below) = answer.records else { break }
-                // The records cannot be read until they are written to the file. Delay the response.
-                if log.log.writtenEndOffset < Offset(raft: below) { return unread.append(message) }
-                answer.records = .batches(try log.batches(from: from, below: below))
-                message.body = .fetchAnswer(answer)
-            case .fetchSnapshotAnswer(var answer):
-                guard case .read(let id, let position) = answer.chunk else { break }
-                let part = try log.snapshots.readPart(
-                    MetadataSnapshotID(id), at: position, maximumByteCount: MetadataLog.messageByteCount)
-                if let part {
-                    answer.chunk = .bytes(part.bytes, position: position, size: part.size)
-                } else {
-                    answer.chunk = .none
-                    answer.header.error = .snapshotNotFound
-                }
-                message.body = .fetchSnapshotAnswer(answer)
-            default: break
+            guard let filled = try log.filled(message, snapshot: snapshot) else {
+                return unread.append(message)
             }
+            messenger.send(filled)
         } catch {
             // Drop the response. Raft treats that like a message lost in the network.
-            return logger.log(
-                .error, "the metadata log cannot be sent", [LogField("reason", String(describing: error))])
+            if error.isDamage { return noteDamage("\(error)") }
+            logger.log(.error, "the metadata log cannot be sent", [LogField("reason", error)])
         }
-        messenger.send(message)
     }
 
     // MARK: Snapshots of the leader
@@ -460,9 +437,10 @@ final class QuorumDriver: PartitionLogObserver {
     }
 
     private func install(_ id: SnapshotID, _ ticket: LogTicket) {
+        if let reason = log.objection(toTruncatingAt: id.offset) { return fail(because: reason) }
         let snapshot: LoadedMetadata
         do { snapshot = try log.snapshots.read(MetadataSnapshotID(id)) } catch {
-            return fail(because: "the snapshot \(id) is no longer readable: \(error)")
+            return leave(becauseOf: "the snapshot \(id) is no longer readable: \(error)")
         }
         delegate?.quorumInstalled(snapshot)
         reportedOffset = max(reportedOffset, snapshot.endOffset)
@@ -477,10 +455,34 @@ final class QuorumDriver: PartitionLogObserver {
     /// for good.
     private func lost(because error: LogError) {
         if log.log.directory.failure != nil { return fail(because: "\(error)") }
+        if MetadataLogError.log(error).isDamage { return leave(becauseOf: "\(error)") }
         logger.log(.error, "records of the metadata log lost", [LogField("reason", error)])
         end()
         resumeTime = now + Self.resumeInterval
         delegate?.quorumLost(because: "\(error)")
+    }
+
+    /// Leaves the quorum until the files are repaired. A leader first names its successors.
+    func noteDamage(_ cause: String) {
+        guard damage == nil, failure == nil else { return }
+        guard node != nil else { return leave(becauseOf: cause) }
+        damage = cause
+        resign()
+    }
+
+    private func leave(becauseOf cause: String) {
+        damage = cause
+        end()
+        delegate?.quorumLeft(becauseOf: cause)
+    }
+
+    /// A node that cannot apply the records from `offset` on must not stay in the quorum, where it could win
+    /// an election and then refuse everything.
+    func replayFailed(_ error: MetadataLogError, at offset: Offset) {
+        reportedOffset = offset
+        if error.isDamage { return noteDamage("\(error)") }
+        if error.isPassing, case .log(let cause) = error { return lost(because: cause) }
+        fail(because: "\(error)")
     }
 
     func fail(because reason: String) {

@@ -50,6 +50,17 @@ extension MetadataLog {
             snapshot: loaded.snapshot.map { SnapshotID($0) }, voters: voters)
     }
 
+    /// The election state with which Raft begins.
+    func promise(of replica: ReplicaKey, _ view: RaftLogView) throws(MetadataLogError) -> QuorumPromise {
+        // If `quorum-state` lists voters (only its version 0 does), they must match the voters of the log.
+        let voters = view.voters.quorum.voters.map(\.key.id)
+        if let named = stateWriter.stored.file?.voters, !named.isEmpty, Set(named) != Set(voters) {
+            throw .otherVoters(path: log.path, found: named, expected: voters)
+        }
+        let hasLostRecords = !view.end.isAtLeastAsUpToDate(as: formerEnd ?? view.end)
+        return stateWriter.stored.promise(of: replica, view, hasLostRecords: hasLostRecords)
+    }
+
     private func votersInLog() throws(MetadataLogError) -> (
         named: [(offset: Offset, voters: [KRaftVoter])], lastChange: LeaderChange?
     ) {
@@ -81,20 +92,44 @@ extension MetadataLog {
     func batches(from: RaftOffset, below: RaftOffset) throws(MetadataLogError) -> [RaftBatch] {
         try Self.mapping(log.path) {
             var found: [RaftBatch] = []
-            var byteCount = 0
-            let read = try log.read(
-                from: Offset(raft: from), maximumByteCount: Self.messageByteCount, limit: .logEnd)
-            guard let slice = read.slice else { return [] }
-            var file = BatchFile(
-                file: slice.file, from: slice.position,
-                endPosition: slice.position + Int64(slice.byteCount))
-            while let (buffer, header) = try file.next(), RaftOffset(header.nextOffset) <= below {
-                byteCount += header.byteCount
-                if byteCount > Self.messageByteCount, !found.isEmpty { break }
+            try forEachBatch(
+                from: Offset(raft: from), below: Offset(raft: below), byteLimit: Self.messageByteCount
+            ) { buffer, header in
                 found.append(try Self.raftBatch(buffer.bytes(0..<header.byteCount), header))
             }
             return found
         }
+    }
+
+    /// Puts the verified records or snapshot bytes into a response that refers to them.
+    /// - Parameter snapshot: the one that Raft offers to other nodes.
+    /// - Returns: nil if the records are not written to the file yet.
+    func filled(_ message: RaftMessage, snapshot: MetadataSnapshotID?) throws(MetadataLogError)
+        -> RaftMessage?
+    {
+        var message = message
+        switch message.body {
+        case .fetchAnswer(var answer):
+            guard case .read(let from, let below) = answer.records else { break }
+            if log.writtenEndOffset < Offset(raft: below) { return nil }
+            answer.records = .batches(try batches(from: from, below: below))
+            message.body = .fetchAnswer(answer)
+        case .fetchSnapshotAnswer(var answer):
+            guard case .read(let asked, let position) = answer.chunk else { break }
+            let id = MetadataSnapshotID(asked)
+            let part = try Self.mapping(log.path) {
+                // The receiver verifies the file too, and begins again if it was damaged in between.
+                if position == 0, id == snapshot, let fault = try snapshots.damage(of: id) {
+                    throw MetadataLogError.damagedSnapshot(fault)
+                }
+                return try snapshots.readPart(id, at: position, maximumByteCount: Self.messageByteCount)
+            }
+            answer.chunk = part.map { .bytes($0.bytes, position: position, size: $0.size) } ?? .none
+            if part == nil { answer.header.error = .snapshotNotFound }
+            message.body = .fetchSnapshotAnswer(answer)
+        default: break
+        }
+        return message
     }
 
     /// Validates a record batch and wraps it for Raft, which sees only its offsets, epoch and any voter set.
@@ -120,7 +155,7 @@ extension MetadataLog {
     // MARK: Changes
 
     /// Why the log must not be truncated; nil if it may. Raft forgets the high watermark in a restart, but
-    /// the log has it from its last checkpoint.
+    /// the log has it from its files.
     func objection(toTruncatingAt offset: RaftOffset) -> String? {
         guard Offset(raft: offset) < log.highWatermark else { return nil }
         return

@@ -7,7 +7,7 @@
 //   votedDirectoryId  that candidate's directory ID, 22 characters of base64url
 //   data_version      1; version 0 has clusterId, appliedOffset and currentVoters, and no votedDirectoryId
 //
-// It has no checksum, and is replaced as a whole. It cannot be rebuilt: a voter without it could vote twice.
+// It has no checksum, and is replaced as a whole. `StoredElectionState` checks it against a copy.
 
 public import LogStorage
 public import RecordFormat

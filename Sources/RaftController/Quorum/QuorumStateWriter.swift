@@ -9,27 +9,32 @@ final class QuorumStateWriter {
     var submit: FileWorker.Submit?
     /// Whether another thread writes the file now.
     private(set) var isWriting = false
-    private let file: QuorumStateFile
-    private let directory: LogDirectory
+    /// What the disk has.
+    var stored: StoredElectionState
+    private let folder: MetadataFolder
+    private var directory: LogDirectory { folder.directory }
 
-    init(_ file: QuorumStateFile, in directory: LogDirectory) {
-        self.file = file
-        self.directory = directory
+    init(_ folder: MetadataFolder, stored: StoredElectionState) {
+        self.folder = folder
+        self.stored = stored
     }
 
     /// An I/O error fails the log directory. Writes may not overlap.
     /// - Parameter done: called on the lane when `state` is durable, or with the error.
     func write(_ state: QuorumState, done: @escaping (StateFileError?) -> Void) {
         let failure = Locked<StateFileError?>(nil)
-        let work: @Sendable () -> Void = { [file, directory] in
+        let work: @Sendable () -> Void = { [folder, directory] in
             directory.activity.measure {
-                do throws(StateFileError) { try file.write(state) } catch { failure.withLock { $0 = error } }
+                do throws(StateFileError) { try StoredElectionState.write(state, in: folder) } catch {
+                    failure.withLock { $0 = error }
+                }
             }
         }
         let finish = { [self] in
             isWriting = false
             let error = failure.withLock { $0 }
             if case .io(let reason)? = error { directory.fail(reason) }
+            if error == nil { stored = StoredElectionState(state) }
             done(error)
         }
         guard let submit else {

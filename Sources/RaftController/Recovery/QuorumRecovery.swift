@@ -53,6 +53,11 @@ public struct QuorumRecovery {
     /// records gave out is used again if these were fewer than this.
     static let offsetJump: Int64 = 1 << 32
 
+    /// Whether the quorum may have been recovered between two offsets of the metadata log.
+    public static func liesBetween(_ earlier: Offset, _ later: Offset) -> Bool {
+        later.rawValue.subtractingSaturated(earlier.rawValue) >= offsetJump / 2
+    }
+
     /// Reads all records of the log. The last ones may be committed without this node knowing it.
     /// - Parameter configured: the voters of the settings, for a log that lists none.
     public init(_ log: MetadataLog, configured: [KRaftVoter]) throws(Failure) {
@@ -67,7 +72,7 @@ public struct QuorumRecovery {
         } catch {
             throw .log(error)
         }
-        do { state = try log.quorumState.read() } catch { throw .log(.stateFile(error)) }
+        state = log.stateWriter.stored.file
         if loaded.image.isEmpty { throw .noMetadata }
         metadata = loaded
         let (image, stored) = (loaded.image, view.voters.quorum.records)
@@ -89,7 +94,9 @@ public struct QuorumRecovery {
         let image = metadata.image.recovered(by: voter.id, brokerEpoch: id.endOffset.rawValue - 1)
         // Version 0 of the file lists the old voters, and the start would refuse others.
         if let state, state.voters != nil {
-            do { try log.quorumState.write(state) } catch { throw .log(.stateFile(error)) }
+            do { try StoredElectionState.write(state, in: log.folder) } catch {
+                throw .log(.stateFile(error))
+            }
         }
         do {
             try log.snapshots.write(
@@ -97,5 +104,8 @@ public struct QuorumRecovery {
         } catch {
             throw .log(.log(.io(error)))
         }
+        // The records that the log has lost are given up now.
+        guard log.formerEnd != nil else { return }
+        do { try log.folder.noteRepair(upTo: SnapshotID(id)) } catch { throw .log(.stateFile(error)) }
     }
 }

@@ -37,7 +37,8 @@ extension ClusterHealth.Report {
                 isOffline: directory.fault != nil, freeByteCount: directory.usableByteCount,
                 totalByteCount: directory.totalByteCount, reserveByteCount: reserves[directory.broker] ?? 0,
                 lostRecordCount: directory.lostRecordCount,
-                trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) }
+                trouble: directory.trouble.flatMap { DiskTrouble(rawValue: $0.rawValue) },
+                strayByteCount: directory.strayByteCount
             ).map { Finding.ofDirectory(directory.path, broker: directory.broker, $0) }
         }
         facts.standings = (balance?.brokers ?? []).filter { registered.contains($0.id) }.compactMap {

@@ -13,7 +13,8 @@ enum RecoverQuorumCommand {
         name: "recover-quorum",
         summary: "Makes a stopped node the only voter, when most voters have lost their disks.",
         options: ServerSettings.options + [
-            CommandOption("dry-run", .flag, summary: "only show what the node has, and what may be lost")
+            CommandOption("dry-run", .flag, summary: "only show what the node has, and what may be lost"),
+            CommandOption("accept-loss", .flag, summary: "use a damaged metadata log up to its damage"),
         ],
         examples: [
             CommandExample(
@@ -30,11 +31,12 @@ enum RecoverQuorumCommand {
     static func run(_ command: ParsedCommand) async throws -> Int32 {
         let given = try ServerSettings(command)
         let configuration = try given.configuration(try given.values().values)
+        let isDryRun = command.flag("dry-run")
         let node = try SurvivingNode(
             configuration, fileSystem: PosixFileSystem(), timeSource: SystemClock(),
+            acceptsLoss: command.flag("accept-loss") && !isDryRun,
             logger: Logger(component: "dmq", minimumLevel: .error, sink: StandardErrorLog()))
         defer { node.close() }
-        let isDryRun = command.flag("dry-run")
         if !isDryRun {
             guard configuration.roles.contains(.controller) else {
                 throw CommandFailure("this node is to be the only voter; add controller to its process.roles")
@@ -116,7 +118,7 @@ enum RecoverQuorumCommand {
         }
         return [
             "node \(nodeID) is the only voter now; do not recover another node",
-            "stop all other nodes before this one starts: a running broker deletes replicas that it lacks",
+            "stop all other nodes before this one starts",
             "next: start node \(nodeID) first, then the others, with empty disks or their old ones",
             "if node \(nodeID) was no voter, empty the disks of all old voters: they would not find it",
             "then run dmq cluster add-controller ID for two of them, to have three voters again",

@@ -282,7 +282,8 @@ final class QuorumNode: QuorumPeers {
             var settings = MetadataLog.settings
             settings.segmentByteCount = 8000
             settings.fileDeleteDelayMilliseconds = 0
-            let log = try MetadataLog(in: manager, settings: settings, logger: logger)
+            let log = try MetadataLog(
+                in: manager, settings: settings, onLoss: .fetch(configuration), logger: logger)
             controller = Controller(
                 log: log, configuration: configuration, timeSource: simulation.clock, seed: seed,
                 logger: logger)

@@ -272,6 +272,8 @@ final class QuorumSimulation {
             let controller = try #require(node.process?.controller)
             checker.promises.value.check(
                 controller.image, at: controller.committedOffset, "seed \(seed), node \(node.id), in the end")
+            try node.scrub()
         }
+        #expect(sink.lines(containing: "metadata log damaged") == [], "seed \(seed): crashes are no damage")
     }
 }
