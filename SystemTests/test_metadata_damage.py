@@ -1,5 +1,6 @@
 """Damaged or older metadata, stray folders and failed disks, with real processes."""
 
+import json
 import os
 import shutil
 
@@ -97,16 +98,23 @@ def test_a_running_broker_keeps_replicas_that_a_recovered_quorum_lacks(cluster):
 
 
 def test_a_fault_in_a_mapped_index_takes_only_its_directory_offline(cluster):
-    def write(topic):
-        cluster.dmq("produce", topic, "--no-progress", text=os.urandom(8000).hex() + "\n", seconds=1)
+    def write():
+        text = os.urandom(8000).hex() + "\n"
+        # Less than replica.lag.time.max.ms: the leader must not wait for the replica on the failed disk.
+        assert cluster.dmq("produce", "failing", "--no-progress", text=text, seconds=25).returncode == 0
 
-    cluster.start(1, ALONE | {"log.dirs": f"{cluster.data(1)},{cluster.data('second')}"})
-    for topic in ("failing", "events"):
-        create(cluster, topic)
-    index = next(cluster.data("second").glob("failing-0/*.index"))
-    wait_for("the index is mapped", lambda: write("failing") or index.stat().st_size)
+    for node in NODES:
+        cluster.start(node, {"log.dirs": f"{cluster.data(node)},{cluster.data(f'second{node}')}"})
+    cluster.wait_until_healthy()
+    create(cluster, "failing", "--partitions", 1, "--replicas", 3)
+    topic = json.loads(cluster.must("topic", "describe", "failing", "--json"))
+    follower = topic["partitions"][0]["leader"] % 3 + 1
+    index = next(cluster.data(f"second{follower}").glob("failing-0/*.index"))
+    wait_for("the index is mapped", lambda: write() or index.stat().st_size)
     # The kernel answers an access beyond the end of a file as it answers a disk error: with SIGBUS.
     os.truncate(index, 0)
-    wait_for("the directory fails", lambda: write("failing") or "log directory offline" in cluster.log(1))
-    cluster.write(1)
-    assert cluster.count() == 2
+    for _ in range(3):
+        write()
+    assert cluster.processes[follower].poll() is None
+    assert cluster.log(follower).count('event="log directory offline"') == 1
+    wait_for("the balancer knows", lambda: "has failed; in" in cluster.dmq("cluster", "balance").stdout)

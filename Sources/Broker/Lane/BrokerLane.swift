@@ -66,6 +66,8 @@ final class BrokerLane: @unchecked Sendable {
     var idleFetches: [FetchOperation] = []
     /// The demotions that the replicas know of, by node ID.
     private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
+    /// The working log directories that they know of, by node ID.
+    private var directories: [Int32: [DirectoryID]] = [:]
 
     /// What a node has once and its lanes share.
     struct Shared {
@@ -325,8 +327,10 @@ final class BrokerLane: @unchecked Sendable {
     private func followDemotions() {
         let demoted = core.metadata.brokers.sorted.filter { !$0.standing.entries.isEmpty }
         let current = Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries) })
-        if current == demotions { return }
-        demotions = current
+        let working = Dictionary(
+            uniqueKeysWithValues: core.metadata.brokers.sorted.map { ($0.id, $0.directories) })
+        defer { (demotions, directories) = (current, working) }
+        if current == demotions, working == directories || !hasBegun { return }
         applyLed()
     }
 
@@ -364,6 +368,10 @@ final class BrokerLane: @unchecked Sendable {
         }
         if image.leader == core.nodeID, core.peerView.honorsDemotions {
             assignment.barredReplicas = core.metadata.barredReplicas(of: image, minimum: configured)
+        }
+        // The high watermark would wait for a follower that had caught up before its disk failed.
+        assignment.barredReplicas += image.replicas.filter {
+            core.metadata.brokers[$0]?.hasDirectory(of: image) == false
         }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
