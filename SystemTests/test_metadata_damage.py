@@ -104,7 +104,8 @@ def test_a_fault_in_a_mapped_index_takes_only_its_directory_offline(cluster):
         assert cluster.dmq("produce", "failing", "--no-progress", text=text, seconds=25).returncode == 0
 
     for node in NODES:
-        cluster.start(node, {"log.dirs": f"{cluster.data(node)},{cluster.data(f'second{node}')}"})
+        directories = f"{cluster.data(node)},{cluster.data(f'second{node}')}"
+        cluster.start(node, {"log.dirs": directories, "replica.lag.time.max.ms": 300_000})
     cluster.wait_until_healthy()
     create(cluster, "failing", "--partitions", 1, "--replicas", 3)
     topic = json.loads(cluster.must("topic", "describe", "failing", "--json"))
