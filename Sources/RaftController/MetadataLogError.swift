@@ -47,8 +47,8 @@ public enum MetadataLogError: Error, Sendable, CustomStringConvertible {
         case .damagedSnapshot(let fault): fault
         case .lostRecords(let path, let cause, let offset):
             "the metadata log \(path) is damaged, and no other voter can replace its records from offset "
-                + "\(offset) on: \(cause); nothing was deleted. Restore the folder from a copy, run dmq cluster "
-                + "recover-quorum on a node with an intact log, or run it here with --accept-loss"
+                + "\(offset) on: \(cause); nothing was deleted. Restore the folder from a copy, run dmq "
+                + "cluster recover-quorum on a node with an intact log, or run it here with --accept-loss"
         case .gap(let path, let start, let snapshot):
             "the metadata log \(path) begins at offset \(start) and "
                 + (snapshot.map { "its newest valid snapshot ends at \($0.endOffset)" }

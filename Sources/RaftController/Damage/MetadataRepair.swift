@@ -21,7 +21,7 @@ public struct MetadataLogIntegrity: Hashable, Sendable {
 /// | --- | --- | --- |
 /// | whole | no damage is known | a read or a verification finds some |
 /// | waiting | the node has left the quorum | its writes have ended |
-/// | rebuilding | another thread writes a snapshot from memory and salvages the files | the log is open again |
+/// | rebuilding | another thread writes a snapshot from memory and salvages the files | the log is open |
 /// | fetching | the node follows the leader, but does not stand for election | Raft misses no records |
 /// | cleaning | another thread removes the files that were set aside | they are gone |
 final class MetadataRepair {
