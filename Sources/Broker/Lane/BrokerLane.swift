@@ -3,6 +3,7 @@ internal import ClusterMetadata
 internal import ClusterRules
 internal import KafkaProtocol
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import Replication
 internal import Security
@@ -65,6 +66,8 @@ final class BrokerLane: @unchecked Sendable {
     var idleFetches: [FetchOperation] = []
     /// The demotions that the replicas know of, by node ID.
     private var demotions: [Int32: [BrokerStanding.Entry]] = [:]
+    /// The working log directories that they know of, by node ID.
+    private var directories: [Int32: [DirectoryID]] = [:]
 
     /// What a node has once and its lanes share.
     struct Shared {
@@ -209,7 +212,11 @@ final class BrokerLane: @unchecked Sendable {
     func applyMetadataChange(_ change: MetadataChange) {
         switch change {
         case .records(let records, let offset): follow(core.apply(records, upTo: offset))
-        case .image(let image, let offset): follow(core.replaceMetadata(image, upTo: offset))
+        case .image(let image, let offset):
+            // A recovered quorum may lack a replica merely because its survivor had not heard of it.
+            core.logs.keepsDeletedLogs = QuorumRecovery.liesBetween(core.metadataOffset, offset)
+            follow(core.replaceMetadata(image, upTo: offset))
+            core.logs.keepsDeletedLogs = false
         case .quorum(let state): core.quorum = state
         case .peers(let view): follow(view)
         }
@@ -320,8 +327,10 @@ final class BrokerLane: @unchecked Sendable {
     private func followDemotions() {
         let demoted = core.metadata.brokers.sorted.filter { !$0.standing.entries.isEmpty }
         let current = Dictionary(uniqueKeysWithValues: demoted.map { ($0.id, $0.standing.entries) })
-        if current == demotions { return }
-        demotions = current
+        let working = Dictionary(
+            uniqueKeysWithValues: core.metadata.brokers.sorted.map { ($0.id, $0.directories) })
+        defer { (demotions, directories) = (current, working) }
+        if current == demotions, working == directories || !hasBegun { return }
         applyLed()
     }
 
@@ -359,6 +368,10 @@ final class BrokerLane: @unchecked Sendable {
         }
         if image.leader == core.nodeID, core.peerView.honorsDemotions {
             assignment.barredReplicas = core.metadata.barredReplicas(of: image, minimum: configured)
+        }
+        // The high watermark would wait for a follower that had caught up before its disk failed.
+        assignment.barredReplicas += image.replicas.filter {
+            core.metadata.brokers[$0]?.hasDirectory(of: image) == false
         }
         applyRoleChange(core.replicas.apply(assignment, nodeID: core.nodeID))
         reportDirectory(of: partition)
