@@ -99,6 +99,53 @@ extension SimulatedDisk {
         }
     }
 
+    /// Removes the name of a file or a folder durably. A process that has a file open keeps its bytes.
+    public func erase(_ path: String) {
+        lock.withLock {
+            guard let (directory, name) = try? parent(path) else { return }
+            journal.record([DirectoryChange.Touch(directory: directory, name: name, node: nil)])
+            journal.sync(directory)
+            recountUsage()
+            trace?.note("erase", detail: path)
+        }
+    }
+
+    /// Changes the content of a file durably, also for processes that have it open. A mapped file whose size
+    /// changes is replaced instead, because a simulation cannot survive the signal of a cut mapping.
+    public func overwrite(_ path: String, with bytes: [UInt8]) {
+        lock.withLock {
+            let inode = existingInode(path)
+            if inode.mappings > 0, bytes.count != inode.writtenByteCount {
+                erase(path)
+                return plant(path, bytes)
+            }
+            let time = inode.modifiedMilliseconds
+            inode.truncate(to: bytes.count, nowMilliseconds: time)
+            bytes.withUnsafeBytes { inode.store($0, at: 0, nowMilliseconds: time) }
+            inode.apply(inode.snapshot())
+            recountUsage()
+            trace?.note("overwrite", detail: "\(path), \(bytes.count) bytes")
+        }
+    }
+
+    /// Drops a file from the page cache, unless a part of it is unsynced or was used within the given time.
+    /// - Returns: whether the next read comes from the disk.
+    public func evict(_ path: String, unusedForNanoseconds age: UInt64) -> Bool {
+        lock.withLock {
+            let inode = existingInode(path)
+            guard inode.dirty.isEmpty, inode.outstandingSnapshots == 0 else { return false }
+            return pageCache?.evict(inode, unusedForNanoseconds: age) ?? false
+        }
+    }
+
+    /// Whether a file exists and has a range that cannot be read.
+    public func isUnreadable(_ path: String) -> Bool {
+        lock.withLock {
+            guard case .file(let inode) = node(path) else { return false }
+            return inode.isUnreadable(0..<inode.writtenByteCount)
+        }
+    }
+
     /// What a process would read now; nil when there is no such file. Not counted, never fails.
     public func writtenBytes(_ path: String) -> [UInt8]? {
         lock.withLock {

@@ -33,6 +33,15 @@ public final class SimulatedPageCache {
         }
     }
 
+    /// Evicts all pages of a file, or none if one of them was used within the given time.
+    func evict(_ inode: SimulatedInode, unusedForNanoseconds age: UInt64) -> Bool {
+        let all = pages(inode, 0..<inode.writtenByteCount)
+        let newest = all.compactMap { lastUse[$0] }.max()
+        if let newest, newest + age > clock.monotonicNanoseconds() { return false }
+        for page in all { lastUse[page] = nil }
+        return true
+    }
+
     private func pages(_ inode: SimulatedInode, _ range: Range<Int>) -> [Page] {
         range.isEmpty ? [] : DiskGeometry.pages(range).map { Page(inode: inode.number, number: $0) }
     }

@@ -93,6 +93,12 @@ final class ReplicaChecker {
         for index in partitions.indices { wiped[index].insert(id) }
     }
 
+    /// A broker has repaired its disk: all its logs are read and compared again.
+    func noteRepaired(_ broker: any CheckedBroker) {
+        mirrors[broker.id] = nil
+        look(at: broker)
+    }
+
     /// Brokers with an empty disk that are candidates still, by partition.
     private var wiped: [Set<Int32>]
     /// Brokers that have not run since their disk was replaced. A request that was on its way may still add

@@ -9,7 +9,7 @@ extension SimulatedServer {
     /// of a log must be in only one of them. Other replicas would usually hide the damage.
     /// - Returns: what is wrong.
     func checkJournals(_ fileSystem: any FileSystem) -> String? {
-        guard laneCount > 1, !isDamaged else { return nil }
+        guard laneCount > 1, isIntact else { return nil }
         var seen: Set<String> = []
         for path in disk.allPaths where LogLayout.isJournal(String(path.split(separator: "/").last ?? "")) {
             guard let contents = try? JournalContents(reading: try fileSystem.open(path, .read)) else {

@@ -101,8 +101,6 @@ final class PartitionReader {
         do {
             try readBatches(frame.extracting(range), AbortedTransactions(part.abortedTransactions ?? []))
         } catch {
-            // Another replica has the records; the disk with the damaged ones is replaced.
-            if client.simulation.servers.contains(where: \.isDamaged) { return client.findLeaders() }
             client.simulation.fail("partition \(partition): a consumer cannot read: \(error)")
         }
     }

@@ -24,6 +24,8 @@ final class ClusterSimulation {
     var isAtRest: () -> Bool = { true }
     /// What each node hosts.
     var services = NodeAssembly.services
+    /// Draws the sizes of the journals of a node that starts.
+    var journalOptions: () -> JournalOptions = { .small(seed: SystemRandom.seed()) }
     /// Nil unless the topic is tiered.
     weak var tiering: TieredCluster?
     /// Replaces settings of all nodes; nil stands for the default.
@@ -125,6 +127,7 @@ final class ClusterSimulation {
             "log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
             "log.cleaner.dedupe.buffer.size": "1048576", "log.cleaner.io.buffer.size": "65536",
             "dmq.disk.reserve.bytes": "16384", "dmq.disk.timeout.ms": "500",
+            "dmq.scrub.interval.ms": "2000",
             // Wall clocks jump, and nothing is to expire with them.
             "log.message.timestamp.after.max.ms": "\(Int64.max)", "log.retention.ms": "-1",
         ]
@@ -163,22 +166,33 @@ final class ClusterSimulation {
     }
 
     /// - Returns: what was found wrong.
+    func run(faultMilliseconds: UInt64 = 3000, then ending: () throws -> Void = {}) -> String? {
+        perform {
+            try begin()
+            run(milliseconds: faultMilliseconds)
+            endFaults()
+            expectEnd()
+            if failure == nil { try tiering?.expectEnd() }
+            isChecking = false
+            if failure == nil { try ending() }
+            if failure == nil { scrub(machines) }
+        }
+    }
+
+    /// Starts the nodes without clients and faults, and leaves the rest to `script`.
+    func run(script: () throws -> Void) -> String? {
+        perform {
+            endFaults()
+            try script()
+        }
+    }
+
     // Swift 6.3 specializes `withValue` in release builds to code that crashes.
     @_optimize(none)
-    func run(faultMilliseconds: UInt64 = 3000, then ending: () throws -> Void = {}) -> String? {
+    private func perform(_ body: () throws -> Void) -> String? {
         let identifiers = Locked(SeededGenerator(seed: seed ^ 0x1DE7))
         return SystemRandom.$replacement.withValue({ identifiers.withLock { $0.next() } }) {
-            do {
-                try begin()
-                run(milliseconds: faultMilliseconds)
-                endFaults()
-                expectEnd()
-                if failure == nil { try tiering?.expectEnd() }
-                isChecking = false
-                if failure == nil { try ending() }
-            } catch {
-                fail("\(error)")
-            }
+            do { try body() } catch { fail("\(error)") }
             visitor.take()?.end()
             for server in machines { if let node = server.node { end(node, of: server, losesPower: false) } }
             for client in clients { client.end() }
@@ -212,6 +226,7 @@ final class ClusterSimulation {
     private func expectEnd() {
         run(milliseconds: 500)
         expect({ "all controllers are voters" }) { isQuorumWhole && !servers.contains(where: \.isDamaged) }
+        expect({ "damage is repaired: \(remainingDamage)" }) { servers.allSatisfy(\.isIntact) }
         finish(clients.filter { !($0 is GroupMember) })
         if awaitsEndOfDemotions { expect({ "demotions end" }) { metadata.demotions.isEmpty } }
         // Markers of the last transactions are written after their producers were answered.
@@ -273,7 +288,7 @@ final class ClusterSimulation {
     }
 
     func start(_ server: SimulatedServer) {
-        if server.node != nil { return }
+        if server.node != nil || server.awayUntil == .max { return }
         if !isCalm, clock.monotonicNanoseconds() < server.awayUntil {
             return schedule(at: server.awayUntil) { [self] in start(server) }
         }
@@ -282,6 +297,7 @@ final class ClusterSimulation {
             trace.note("b\(server.id) had no power: \(server.disk.crash(&random))")
         }
         server.hasPower = true
+        server.beforeStart.take()?()
         do {
             let node = try SimulatedNode(server, self)
             server.node = node
@@ -372,6 +388,7 @@ final class ClusterSimulation {
     }
 
     func look(at node: SimulatedNode) {
+        checkAlarms(of: node)
         guard isChecking, Int(node.id) <= servers.count else { return }
         if let host = node.host, host.committedOffset > metadataOffset {
             metadataOffset = host.committedOffset
@@ -459,5 +476,5 @@ extension ClusterSimulation: CheckedCluster {
 
     func isCompacted(_ partition: TopicPartition) -> Bool { partition.topic != Self.topic }
 
-    func isDamaged(_ id: Int32) -> Bool { servers.first { $0.id == id }?.isDamaged ?? false }
+    func isDamaged(_ id: Int32) -> Bool { servers.first { $0.id == id }?.isIntact == false }
 }

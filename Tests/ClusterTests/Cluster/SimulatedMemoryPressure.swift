@@ -42,13 +42,18 @@ final class SimulatedMemoryPressure {
 
     private var connections: [Connection] { process?.lanes.flatMap(\.connections.all) ?? [] }
 
+    /// Nothing protects the pages of a response that is complete but not yet sent.
+    private var mayEvict: Bool { connections.allSatisfy { $0.outQueue.isEmpty && $0.responses.count <= 1 } }
+
+    /// Evicts a whole file, and returns false if it is in use.
+    func evict(_ path: String, of disk: SimulatedDisk) -> Bool {
+        mayEvict && disk.evict(path, unusedForNanoseconds: Self.ageNanoseconds)
+    }
+
     private func evictLater() {
         simulation.schedule(after: Self.ageNanoseconds) { [weak self] in
             guard let self, process?.isOver == false else { return }
-            // Nothing protects the pages of a response that is complete but not yet sent.
-            if connections.allSatisfy({ $0.outQueue.isEmpty && $0.responses.count <= 1 }) {
-                cache.evict(unusedForNanoseconds: Self.ageNanoseconds, &generator)
-            }
+            if mayEvict { cache.evict(unusedForNanoseconds: Self.ageNanoseconds, &generator) }
             evictLater()
         }
     }

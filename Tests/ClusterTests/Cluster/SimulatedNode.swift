@@ -22,7 +22,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
     private let assembly: NodeAssembly
     private let queues: [SimulatedAppendQueue]
     private let cleaning: SimulatedCleaning
-    private let memoryPressure: SimulatedMemoryPressure
+    let memoryPressure: SimulatedMemoryPressure
     private var isStopped = false
     private var awaitsRestart = false
 
@@ -65,7 +65,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
             workers: workers, diskThreads: threads.forMonitors, copier: Self.copier(process, clock: clock),
             resolver: simulation.resolver,
-            runJobs: { jobs in for job in jobs { job() } }, journalOptions: .small(seed: SystemRandom.seed()),
+            runJobs: { jobs in for job in jobs { job() } }, journalOptions: simulation.journalOptions(),
             coldReader: SimulatedMemoryPressure.reader(process),
             remoteStorage: simulation.tiering?.storage(of: process, values, logger))
         assembly = try NodeAssembly(
@@ -149,7 +149,7 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
 
     /// Recovery counts all records of a log as synced, so none may be in the page cache only.
     private func checkRecovered(_ paths: [String]) {
-        guard !server.isDamaged, !hasFailedDirectory, !server.disk.hasLostPower else { return }
+        guard server.isIntact, !hasFailedDirectory, !server.disk.hasLostPower else { return }
         for file in server.disk.allPaths
         where file.hasSuffix(".log") && paths.contains(LogLayout.parent(of: file)) {
             if server.disk.showsLostBytes(file) {

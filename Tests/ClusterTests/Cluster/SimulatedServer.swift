@@ -19,12 +19,20 @@ final class SimulatedServer {
     var node: SimulatedNode? { didSet { directoryIDs = node?.directoryIDs ?? directoryIDs } }
     /// Of the disk that the last process has found.
     private(set) var directoryIDs: [DirectoryID] = []
-    /// No process is started before this time, unless the faults are over.
+    /// No process is started before this time, unless the faults are over. The largest value always holds.
     var awayUntil: UInt64 = 0
     /// While it is off, not even connections are refused.
     var hasPower = true
     /// Its disk has lost or changed synced bytes, and is to be replaced.
     private(set) var isDamaged = false
+    /// Damage that the node has to repair by itself.
+    var unrepaired: [DamageExtent] = [] { didSet { wasEverDamaged = wasEverDamaged || !unrepaired.isEmpty } }
+    /// Whether a report of damage on this disk can be right.
+    var wasEverDamaged = false
+    /// Runs once before the next process starts.
+    var beforeStart: (() -> Void)?
+
+    var isIntact: Bool { !isDamaged && unrepaired.isEmpty }
 
     init(_ id: Int32, _ clock: SimulatedClock, laneCount: Int, _ random: inout SeededGenerator) {
         self.id = id
@@ -40,10 +48,10 @@ final class SimulatedServer {
     func replaceDisk(_ random: inout SeededGenerator) {
         invariant(node == nil, "a disk is replaced under a process")
         disk = SimulatedDisk(seed: random.next(), clock: disk.clock)
-        isDamaged = false
+        (isDamaged, wasEverDamaged) = (false, false)
     }
 
-    func noteDamage() { isDamaged = true }
+    func noteDamage() { (isDamaged, wasEverDamaged) = (true, true) }
 
     /// When the disk begins a request that is made at `moment`.
     func beginning(ofRequestAt moment: UInt64) -> UInt64 {

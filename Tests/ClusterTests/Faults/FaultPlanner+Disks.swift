@@ -48,7 +48,10 @@ extension FaultPlanner {
     // MARK: What does not
 
     /// Whether the disk of a server is damaged, or empty without the controller knowing it.
-    var hasBadDisk: Bool { servers.contains(where: \.isDamaged) || simulation.checker.awaitsWiped }
+    var hasBadDisk: Bool {
+        servers.contains { $0.isDamaged || $0.unrepaired.contains(.anything) }
+            || simulation.checker.awaitsWiped
+    }
 
     /// Whether each partition may lose one more copy. The controller no longer counts on the records of a
     /// broker that ended without notice (KIP-966): with one disk gone, and all other brokers restarted, no
@@ -63,7 +66,7 @@ extension FaultPlanner {
     }
 
     private func hasCopies(_ count: Int, without server: SimulatedServer) -> Bool {
-        let others = servers.filter { $0 !== server && !$0.isDamaged && $0.node?.isServing == true }.map(\.id)
+        let others = servers.filter { $0 !== server && $0.isIntact && $0.node?.isServing == true }.map(\.id)
         return simulation.checkedPartitions.indices.allSatisfy {
             simulation.checker.countCopies(of: $0, where: others.contains) ?? count >= count
         }
