@@ -49,7 +49,9 @@ struct ClusterExamination {
         }
         let mirrors = (try? call.ask(ManageMirrorRequest(), version: 0))?.mirrors ?? []
         facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
-        let visible = try call.describable(topics: survey.topics)
+        facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
+        let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)
+        let visible = try call.describable(topics: Array(survey.topics) + damaged)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }
 
@@ -179,7 +181,7 @@ extension Finding {
     var hint: String { severity == .advice ? "Run \(remedy)." : Self.sentence(remedy) }
 
     /// Names of commands, topics and users keep their spelling.
-    private static func sentence(_ text: String) -> String {
+    static func sentence(_ text: String) -> String {
         let first = text.prefix { $0 != " " }
         let isWord = first != "dmq" && first.allSatisfy(\.isLetter)
         return (isWord ? text.prefix(1).uppercased() + text.dropFirst() : text) + "."

@@ -60,6 +60,9 @@ static const unsigned char brokers_js[] = {
 static const unsigned char mirrors_js[] = {
 #embed "Pages/mirrors.js"
 };
+static const unsigned char scrub_js[] = {
+#embed "Pages/scrub.js"
+};
 static const unsigned char balance_js[] = {
 #embed "Pages/balance.js"
 };
@@ -122,6 +125,7 @@ static const struct dmq_console_page pages[] = {
     PAGE("queues.js", queues_js),
     PAGE("brokers.js", brokers_js),
     PAGE("mirrors.js", mirrors_js),
+    PAGE("scrub.js", scrub_js),
     PAGE("balance.js", balance_js),
     PAGE("settings.js", settings_js),
     PAGE("acls.js", acls_js),

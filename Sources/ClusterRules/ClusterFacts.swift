@@ -10,6 +10,8 @@ public struct ClusterFacts: Sendable {
     public var silent: [Int32: String?] = [:]
     /// Empty with Kafka and earlier releases.
     public var contacts: [NodeContact] = []
+    /// What the nodes that have a scrubber report about their files.
+    public var integrity: [NodeIntegrity] = []
     /// The results of `Finding.ofDirectory`.
     public var directories: [Finding] = []
     /// The latest error of each broker whose requests to the object store fail.

@@ -10,6 +10,8 @@ public struct Diagnosis: Sendable {
     public private(set) var problems: [Finding] = []
     /// Risks of a cluster that works.
     public private(set) var advice: [Finding] = []
+    /// Recent repairs and the age of the last scrub, half a sentence each. They call for no action.
+    public var notes: [String] { NodeIntegrity.notes(facts.integrity) }
     private let facts: ClusterFacts
 
     /// Partitions that one detail names.
@@ -26,6 +28,9 @@ public struct Diagnosis: Sendable {
         examineBrokers()
         examineVoters()
         examinePartitions(isVisible)
+        // Damage comes late, because it must not pass for the cause of a node's other problems.
+        for report in facts.integrity { problems += Finding.ofDamage(report, isVisible: isVisible) }
+        if let finding = Finding.ofOverdueScrubs(facts.integrity) { addCause(finding) }
         for finding in facts.blockers { addCause(finding) }
         if let finding = Finding.ofVoters(count: facts.voterCount) { addCause(finding) }
         problems = problems.filter { $0.severity == .broken } + problems.filter { $0.severity != .broken }
@@ -210,7 +215,7 @@ public struct Diagnosis: Sendable {
     }
 
     /// Users' topics come first: the many partitions of internal topics would take all places.
-    private static func list(_ partitions: [TopicPartition], _ isVisible: (String) -> Bool) -> String {
+    static func list(_ partitions: [TopicPartition], _ isVisible: (String) -> Bool) -> String {
         let visible = partitions.filter { isVisible($0.topic) }
         if visible.isEmpty { return partitions.count == 1 ? "1 partition" : "\(partitions.count) partitions" }
         let ordered =

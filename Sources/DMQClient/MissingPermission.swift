@@ -48,6 +48,7 @@ public enum MissingPermission {
             .alter
         // The broker names a missing Describe itself.
         case .balance, .coordinate, .manageMirror: .alter
+        case .scrub: code == .topicAuthorizationFailed ? .delete : .alter
         case .metadata, .listOffsets, .offsetForLeaderEpoch, .findCoordinator, .offsetFetch, .describeGroups,
             .consumerGroupDescribe, .listGroups, .describeACLs, .describeLogDirs, .describeQuorum,
             .describeCluster, .listPartitionReassignments, .describeUserScramCredentials,

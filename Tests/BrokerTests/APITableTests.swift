@@ -67,6 +67,7 @@ extension APITable {
         .brokerRegistration: .cluster(.clusterAction), .brokerHeartbeat: .cluster(.clusterAction),
         .allocateProducerIDs: .cluster(.clusterAction), .alterPartition: .cluster(.clusterAction),
         .commitRemoteLog: .cluster(.clusterAction),
+        .scrub: .cluster(.clusterAction).or(.cluster(.describe)), .readReplica: .cluster(.clusterAction),
         .assignReplicasToDirs: .cluster(.clusterAction), .envelope: .cluster(.clusterAction),
         .getTelemetrySubscriptions: .everyone, .pushTelemetry: .everyone, .coordinate: .cluster(.describe),
     ]

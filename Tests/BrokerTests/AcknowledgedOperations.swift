@@ -48,7 +48,9 @@ struct AcknowledgedOperation: Sendable, CustomTestStringConvertible {
         .describeClientQuotas, .describeQuorum, .describeCluster, .describeProducers, .describeTransactions,
         .listTransactions, .consumerGroupDescribe, .listPartitionReassignments, .getTelemetrySubscriptions,
         .pushTelemetry, .listConfigResources, .describeTopicPartitions, .fetchSnapshot, .brokerHeartbeat,
-        .envelope, .reportLoad,
+        .envelope, .reportLoad, .readReplica,
+        // Without damage. SystemTests/test_damage.py kills a node that has given records up.
+        .scrub,
         // Without a second cluster. Its commits are those of OffsetCommit.
         .mirrorProgress,
         // Refused while there is no authentication.

@@ -30,6 +30,10 @@ extension SampleRequests {
         }
         try visitAll(visitor) { _ in CommitRemoteLogRequest(brokerID: 7, topicID: topicID) }
         try visitAll(visitor) { _ in
+            ScrubRequest(operation: ScrubOperation.start.rawValue, includesPeers: true)
+        }
+        try visitAll(visitor) { _ in ReadReplicaRequest(topicID: topicID) }
+        try visitAll(visitor) { _ in
             AlterPartitionRequest(brokerID: 7, topics: [.init(topicID: topicID, partitions: [.init()])])
         }
         try visitAll(visitor) { _ in

@@ -23,6 +23,29 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has cut off committed records that a new leader lacked"
+      - alert: DmqDamageRemains
+        expr: dmq_damaged_ranges_unrepairable > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair damaged files"
+      - alert: DmqDamageFound
+        # Not increase(): a node finds missing files at its start, before the first scrape.
+        expr: >-
+          dmq_damage_found_total - (
+          dmq_damage_found_total offset 1h <= dmq_damage_found_total
+          or 0 * dmq_damage_found_total) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files, so its disk may be failing"
+      - alert: DmqScrubOverdue
+        expr: >-
+          time() - (dmq_scrub_finished_time_seconds or dmq_start_time_seconds)
+          - 2 * (dmq_scrub_interval_seconds > 0) > 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not verified its files for more than two scrub intervals"
       - alert: DmqNoController
         expr: sum by (job) (dmq_controller_active) < 1
         for: 1m

@@ -32,6 +32,7 @@ enum OverviewEndpoints {
                 SchemaField("problems", .list(.named("Problem")), "one for each cause, the worst first"),
                 SchemaField(
                     "advice", .list(.named("Advice")), "what would make the cluster safer"),
+                SchemaField("notes", .list(.text), "recent repairs, and the age of the last scrub"),
             ])
         ),
         (
@@ -107,6 +108,7 @@ enum OverviewEndpoints {
                 }
             }
         }
+        json.array("notes") { json in for note in diagnosis.notes { json.value(Finding.sentence(note)) } }
         json.array("advice") { json in
             for finding in diagnosis.advice where finding.subject != .disk {
                 json.object { json in

@@ -1,6 +1,7 @@
 internal import Base
 internal import LogStorage
 internal import Replication
+internal import Settings
 internal import SystemIO
 internal import Transport
 
@@ -13,6 +14,7 @@ public struct NodeMetrics: Sendable {
     let replication: ReplicationStatus
     let lags: ConsumerLags
     let queues: QueueMetrics
+    let integrity: IntegrityStatus
     let lanes: [LaneSample]
     /// By `TopicNumbers`.
     let topics: [String?]
@@ -51,6 +53,7 @@ public struct NodeMetrics: Sendable {
         self.replication = replication
         self.lags = lags
         queues = QueueMetrics.read(of: node)
+        integrity = node.first.service(IntegrityService.self).status
         self.lanes = lanes
         topics = node.topicNumbers.names
         exports = node.first.serviceIfRunning(TelemetryService.self)?.node.exporter.counts ?? []
@@ -66,6 +69,7 @@ public struct NodeMetrics: Sendable {
         writeRequests(&writer)
         writeTopics(&writer)
         writeLogs(&writer)
+        integrity.write(intervalMilliseconds: lanes.first?.scrubIntervalMilliseconds ?? 0, to: &writer)
         RemoteFigures.write(lanes.map(\.remote), topics: topics, to: &writer)
         writeReplication(&writer)
         writeGroups(&writer)
@@ -121,6 +125,7 @@ struct LaneSample: Sendable {
     let groupCount: Int
     let memberCount: Int
     let cpuSeconds: Double
+    let scrubIntervalMilliseconds: Int64
 
     init(_ lane: BrokerLane) {
         index = lane.index
@@ -136,5 +141,6 @@ struct LaneSample: Sendable {
         groupCount = groups.reduce(0) { $0 + $1.groupCount }
         memberCount = groups.reduce(0) { $0 + $1.memberCount }
         cpuSeconds = ProcessUsage.ofThread().cpuSeconds
+        scrubIntervalMilliseconds = lane.core.settings[BrokerSettings.scrubIntervalMilliseconds]
     }
 }

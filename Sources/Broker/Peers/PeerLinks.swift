@@ -41,6 +41,8 @@ final class PeerLinks {
         case probes
         /// The probes of `ContactSurvey`.
         case brokerContact, voterContact
+        /// The requests of `ScrubRelay` to voters that are no brokers.
+        case voterScrubs
         /// The regular pings of `PeerWatch`.
         case pings
         /// Fetches of followers, which wait for new records.
@@ -53,6 +55,7 @@ final class PeerLinks {
         /// Whether these requests go to the listener of controllers.
         var isForController: Bool {
             switch self {
+            case .voterScrubs: true
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
                 .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .waiting:

@@ -75,7 +75,7 @@ final class APITable: Sendable {
     static let core: [ServedAPI] =
         APIVersionsHandler.served + MetadataHandler.served + ProduceHandler.served + FetchHandler.served
         + ElectionHandler.served + ReassignmentHandlers.served + ReplicaStateHandlers.served
-        + ClusterHandlers.served + VoterHandlers.served + BalanceHandlers.served
+        + ClusterHandlers.served + VoterHandlers.served + BalanceHandlers.served + ScrubHandler.served
         + OffsetHandlers.served + ProducerIDHandler.served + CoordinatorHandler.served
         + TopicHandlers.served + ConfigurationHandlers.served + DescriptionHandlers.served
         + LogDirectoryHandlers.served + ConfigurationListHandler.served + QuotaHandlers.served

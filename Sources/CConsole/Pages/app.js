@@ -11,6 +11,7 @@ import { icon } from './icons.js';
 import { overviewPage } from './overview.js';
 import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
+import { scrubPage } from './scrub.js';
 import { topicPage, topicsPage } from './topics.js';
 import { transactionsPage } from './transactions.js';
 import { usersPage } from './users.js';
@@ -23,6 +24,7 @@ const pages = [
     { path: 'transactions', name: 'Transactions', key: 'x', run: transactionsPage },
     { path: 'brokers', name: 'Brokers', key: 'b', run: brokersPage, one: brokerPage, section: 'Cluster' },
     { path: 'balance', name: 'Balance', key: 'l', run: balancePage },
+    { path: 'scrub', name: 'Scrub', key: 's', run: scrubPage },
     { path: 'mirrors', name: 'Mirrors', key: 'm', run: mirrorsPage },
     { path: 'rejections', name: 'Rejections', key: 'r', run: rejectionsPage },
     { path: 'users', name: 'Users', key: 'u', run: usersPage, section: 'Access' },

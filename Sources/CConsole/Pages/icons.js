@@ -19,6 +19,7 @@ const strokes = {
     transactions: 'M3 6.5h14l-3-3M17 13.5H3l3 3',
     brokers: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.5M6 14h.5',
     mirrors: 'M10 3v14M7 6v8H2.5zM13 6v8h4.5z',
+    scrub: 'M14 8.5a5.5 5.5 0 1 1-11 0 5.5 5.5 0 0 1 11 0zM12.5 12.5L17 17M6 8.5l2 2 3-3.5',
     balance: 'M10 3v14M6.5 17h7M5 5.5h10M5 5.5L2.5 12h5zM15 5.5L12.5 12h5z',
     rejections: `${ring}M4.7 4.7l10.6 10.6`,
     users: `${circle(10, 6.5, 3.2)}M3.5 17c1-6 12-6 13 0`,

@@ -60,7 +60,7 @@ export function overviewPage(view) {
             h('ul.notes', worst ? problemNote(worst, more) : note('good', 'The cluster is healthy.', null, more)),
             summary(known)]);
         show(problems, notes.length > 0 && [h('h2', 'Findings'), h('ul.notes', notes)]);
-        show(brokers, now && [h('h2', 'Brokers'), brokersTable(now)]);
+        show(brokers, now && [h('h2', 'Brokers'), brokersTable(now), now.notes?.map((line) => h('p.quiet', data(line)))]);
         show(identity, now && ['Cluster ', data(now.clusterId, 'code'), ` · dmq ${now.release}`]);
     }
 

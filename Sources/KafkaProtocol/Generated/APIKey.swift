@@ -101,6 +101,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case manageMirror = 240
     case updateMirror = 241
     case mirrorProgress = 242
+    case scrub = 250
 }
 
 extension APIKey {
@@ -351,6 +352,14 @@ extension APIKey {
         "ManageMirror",  // 240 ManageMirror
         "UpdateMirror",  // 241 UpdateMirror
         "MirrorProgress",  // 242 MirrorProgress
+        "",  // 243
+        "",  // 244
+        "",  // 245
+        "",  // 246
+        "",  // 247
+        "",  // 248
+        "",  // 249
+        "Scrub",  // 250 Scrub
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -600,6 +609,14 @@ extension APIKey {
         0...0,  // 240 ManageMirror
         0...0,  // 241 UpdateMirror
         0...0,  // 242 MirrorProgress
+        0...0,  // 243
+        0...0,  // 244
+        0...0,  // 245
+        0...0,  // 246
+        0...0,  // 247
+        0...0,  // 248
+        0...0,  // 249
+        0...0,  // 250 Scrub
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -849,5 +866,13 @@ extension APIKey {
         0,  // 240 ManageMirror
         0,  // 241 UpdateMirror
         0,  // 242 MirrorProgress
+        Int16.max,  // 243
+        Int16.max,  // 244
+        Int16.max,  // 245
+        Int16.max,  // 246
+        Int16.max,  // 247
+        Int16.max,  // 248
+        Int16.max,  // 249
+        0,  // 250 Scrub
     ]
 }

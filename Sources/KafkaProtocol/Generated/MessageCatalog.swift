@@ -102,6 +102,7 @@ public enum MessageCatalog {
         ManageMirrorRequest.self,
         UpdateMirrorRequest.self,
         MirrorProgressRequest.self,
+        ScrubRequest.self,
     ]
 
     /// By API key.
@@ -203,6 +204,7 @@ public enum MessageCatalog {
         ManageMirrorResponse.self,
         UpdateMirrorResponse.self,
         MirrorProgressResponse.self,
+        ScrubResponse.self,
     ]
 
     /// By name.

@@ -9,7 +9,7 @@ import SystemIO
 /// `dmq cluster`: shows the cluster and its health, and changes the voters of its metadata quorum.
 enum ClusterCommand {
     private enum Action: String, CommandAction {
-        case info, format, export, health, balance, quorum, features
+        case info, format, export, health, scrub, balance, quorum, features
         case addController = "add-controller"
         case removeController = "remove-controller"
         case recoverQuorum = "recover-quorum"
@@ -24,6 +24,7 @@ enum ClusterCommand {
                 try await ExportRun(command, client).run()
             }
         case .health: try await ClientOptions.withClient(command) { try await ClusterHealth.run(command, $0) }
+        case .scrub: try await scrub(command)
         case .balance: try await balance(command)
         case .quorum: try await withAdmin(command, showQuorum)
         case .addController: try await withAdmin(command, addController)
@@ -52,6 +53,7 @@ enum ClusterCommand {
                 examples: [
                     CommandExample("dmq cluster health && echo fine", "exit status 1 if there is a problem")
                 ]),
+            ScrubRun.description,
             BalanceRun.description,
             CommandDescription(
                 name: "quorum", summary: "Shows the leader, voters and observers of the metadata quorum."),
@@ -97,6 +99,11 @@ enum ClusterCommand {
             try await body(command, Admin(client, command), output)
             return true
         }
+    }
+
+    private static func scrub(_ command: ParsedCommand) async throws -> Int32 {
+        let scrub = try ScrubRun(command)
+        return try await ClientOptions.withOutput(command) { try await scrub.run($0, $1) }
     }
 
     private static func balance(_ command: ParsedCommand) async throws -> Int32 {

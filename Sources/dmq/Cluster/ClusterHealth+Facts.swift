@@ -29,6 +29,7 @@ extension ClusterHealth.Report {
             leader: quorum?.leaderID, voters: (quorum?.voters ?? []).map { ($0.id, $0.lastFetchTimestamp) },
             observers: (quorum?.observers ?? []).map { ($0.id, $0.lastFetchTimestamp) }, now: quorumTime)
         facts.contacts = contacts
+        facts.integrity = integrity
         facts.fenced = registered.subtracting(cluster.brokers.filter { !$0.isFenced }.map(\.id))
         facts.silent = silentBrokers.mapValues { $0.fact }
         for directory in directories {

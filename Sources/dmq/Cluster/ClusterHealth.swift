@@ -1,3 +1,4 @@
+internal import AdminHTTP
 import Base
 import Broker
 internal import ClusterRules
@@ -37,6 +38,7 @@ struct ClusterHealth {
         /// Nil if the cluster has no balancer, or it did not respond.
         var balance: BalanceStatus?
         var mirrors: [ManageMirrorResponse.Status] = []
+        var integrity: [NodeIntegrity] = []
     }
 
     /// A partition whose replicas move between brokers. That is no problem.
@@ -47,6 +49,7 @@ struct ClusterHealth {
 
     private let problems: [Finding]
     private var moves: [Move] = []
+    private var notes: [String] = []
     /// The last line; nil if the cluster could not be examined.
     private var summary: String?
 
@@ -81,6 +84,7 @@ struct ClusterHealth {
     private init(_ report: Report) {
         let diagnosis = Diagnosis(report.facts)
         problems = diagnosis.problems
+        notes = diagnosis.notes
         advice = diagnosis.advice.map { Advice(text: $0.text, command: $0.remedy) }
         advice += FeatureAdvice.all(levels: report.features, brokerCount: report.cluster.brokers.count).map {
             Advice(text: $0.risk, command: $0.command, caveat: FeatureAdvice.caveat)
@@ -107,6 +111,7 @@ struct ClusterHealth {
             try output.line("advice: \(advice.text); run \(advice.command)\(caveat)")
         }
         for move in moves { try output.line("moving: \(move.partition) \(move.state.progress ?? "")") }
+        for note in notes { try output.line("note: \(note)") }
         if let summary { try output.line(summary) }
     }
 
@@ -132,6 +137,7 @@ struct ClusterHealth {
                 }
             }
         }
+        json.array("notes") { json in for note in notes { json.value(note) } }
         json.array("moves") { json in
             for move in moves {
                 json.object { json in
@@ -194,6 +200,11 @@ extension ClusterHealth.Report {
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
         async let mirroring = try? last.manageMirror(ManageMirrorRequest())
         async let electable = Self.candidates(in: described, last)
+        // A single late probe must not hide a node's damage, so only nodes that none has reached are skipped.
+        let reached = contacts.flatMap { [$0.node] + $0.peers.filter { $0.value == .answered }.keys }
+        let unreachable = Set(contacts.flatMap(\.unreachable)).subtracting(reached)
+        var scrubbers = ScrubContact(last, cluster, unreachable: unreachable.sorted())
+        integrity = (try? await scrubbers.ask(.describe))?.reports ?? []
 
         replication = await followers
         balance = await balancing

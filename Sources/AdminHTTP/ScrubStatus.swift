@@ -1,0 +1,96 @@
+internal import Base
+package import ClusterRules
+package import KafkaProtocol
+internal import RecordFormat
+package import TextFormats
+
+/// What the nodes of a cluster have answered to a Scrub request, for REST and the command line.
+package struct ScrubStatus: Sendable {
+    package let nodes: [ScrubResponse.Node]
+    /// Why nodes have no status or were not scrubbed, by their IDs.
+    package var failures: [Int32: String] = [:]
+
+    package init(_ nodes: [ScrubResponse.Node]) {
+        self.nodes = nodes
+        for node in nodes { failures[node.nodeID] = Self.failure(node.errorCode) }
+    }
+
+    private static func failure(_ code: ErrorCode) -> String? {
+        switch code {
+        case .none: nil
+        case .unsupportedVersion: "it runs Kafka or dmq before 0.4.0, which have no scrubber"
+        case .brokerNotAvailable: "it is offline"
+        case .requestTimedOut: "it does not respond"
+        default: "it answers with \(code.name)"
+        }
+    }
+
+    /// Whether every node has answered, and none knows of damage.
+    package var isIntact: Bool { failures.isEmpty && nodes.allSatisfy(\.damage.isEmpty) }
+
+    /// The facts of the nodes that have answered.
+    package var reports: [NodeIntegrity] { nodes.filter { $0.errorCode == .none }.map(\.report) }
+
+    package func write(_ json: inout JSONText) {
+        json.field("isIntact", isIntact)
+        json.array("nodes") { json in for node in nodes { json.object { write(node, &$0) } } }
+    }
+
+    private func write(_ node: ScrubResponse.Node, _ json: inout JSONText) {
+        json.field("nodeId", node.nodeID)
+        json.field("error", failures[node.nodeID])
+        json.field("isRunning", node.isRunning)
+        json.field("verifiedBytes", node.verifiedBytes)
+        json.field("totalBytes", node.totalBytes)
+        json.field("lastPassAgeMs", node.age(of: node.finishedTimeMilliseconds)?.wholeMilliseconds)
+        json.field("foundCount", node.foundCount)
+        json.field("repairedCount", node.repairedCount)
+        json.field("copiedBytes", node.copiedBytes)
+        json.array("damage") { json in
+            for damage in node.damage {
+                json.object { json in
+                    json.field("topic", damage.topic)
+                    json.field("partition", damage.partitionIndex)
+                    json.field("startOffset", damage.startOffset.rawValue)
+                    json.field("endOffset", damage.endOffset.rawValue)
+                    json.field("path", damage.path)
+                    json.field("reason", damage.reason)
+                    json.field("obstacle", damage.obstacle)
+                }
+            }
+        }
+        json.array("repairs") { json in
+            for repair in node.repairs {
+                json.object { json in
+                    json.field("timestamp", repair.timeMilliseconds)
+                    json.field("path", repair.path)
+                    json.field("reason", repair.reason)
+                }
+            }
+        }
+    }
+}
+
+extension ScrubResponse.Node {
+    /// The time that has passed on the node's own clock; nil for -1.
+    package func age(of milliseconds: Int64) -> Duration? {
+        milliseconds < 0
+            ? nil : .milliseconds(max(currentTimeMilliseconds.subtractingSaturated(milliseconds), 0))
+    }
+
+    fileprivate var report: NodeIntegrity {
+        var report = NodeIntegrity(node: nodeID)
+        report.damage = damage.map {
+            NodeIntegrity.Damage(
+                TopicPartition(topic: $0.topic, partition: $0.partitionIndex),
+                offsets: $0.startOffset..<max($0.startOffset, $0.endOffset), reason: $0.reason,
+                obstacle: $0.obstacle)
+        }
+        report.repairedCount = Int(repairedCount)
+        report.repairAge = repairs.last.flatMap { age(of: $0.timeMilliseconds) }
+        report.passAge = age(of: finishedTimeMilliseconds)
+        report.uptime = age(of: startTimeMilliseconds) ?? .zero
+        report.interval = .milliseconds(intervalMilliseconds)
+        return report
+    }
+}

@@ -1,0 +1,58 @@
+public import RecordFormat
+
+/// What one node reports about damage to its files, and about its scrubber.
+public struct NodeIntegrity: Sendable {
+    /// Damage that is not repaired yet.
+    public struct Damage: Sendable {
+        public let partition: TopicPartition
+        /// Empty if no record is affected.
+        public let offsets: Range<Offset>
+        let reason: String
+        /// Why the last repair has failed; nil while the first one runs.
+        let obstacle: String?
+
+        public init(_ partition: TopicPartition, offsets: Range<Offset>, reason: String, obstacle: String?) {
+            self.partition = partition
+            self.offsets = offsets
+            self.reason = reason
+            self.obstacle = obstacle
+        }
+
+        /// Place, cause and obstacle for a message.
+        public var text: String {
+            "\(partition)\(offsets.isEmpty ? "" : ", \(offsetText(offsets))"): \(reason)"
+                + (obstacle.map { "; \($0)" } ?? "")
+        }
+    }
+
+    public let node: Int32
+    public var damage: [Damage] = []
+    /// The files that were repaired since the node started.
+    public var repairedCount = 0
+    /// The time since the last repair, and since the end of the last complete pass; nil if there was none.
+    public var repairAge: Duration?
+    public var passAge: Duration?
+    /// The time since the node started.
+    public var uptime = Duration.zero
+    /// The time between passes; zero if they run only on request.
+    public var interval = Duration.zero
+
+    public init(node: Int32) { self.node = node }
+
+    /// A pass begins after one interval, and may take another. The extra day spares short intervals.
+    var isScrubOverdue: Bool { interval > .zero && passAge ?? uptime > interval * 2 + .seconds(86_400) }
+}
+
+/// A range that is not empty, for a message: `offset 5`, `offsets 5 to 9`.
+public func offsetText(_ offsets: Range<Offset>) -> String {
+    let (first, last) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue - 1)
+    return first == last ? "offset \(first)" : "offsets \(first) to \(last)"
+}
+
+/// A rough age for a message: `40 s`, `5 min`, `30 h`, `6 days`.
+public func ageText(_ age: Duration) -> String {
+    let seconds = max(age.components.seconds, 0)
+    if seconds < 120 { return "\(seconds) s" }
+    if seconds < 2 * 3600 { return "\(seconds / 60) min" }
+    return seconds < 2 * 86_400 ? "\(seconds / 3600) h" : "\(seconds / 86_400) days"
+}
