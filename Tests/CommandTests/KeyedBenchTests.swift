@@ -92,6 +92,18 @@ struct KeyedBenchTests {
         #expect(figures["backfill"]?["baselineMedian"] is NSNull)
     }
 
+    @Test("a scrub is measured alone and beside a producer, and a repair copies less than its segment")
+    func scrub() throws {
+        let results = try smoke("scrub", duration: "200ms")
+        try #require(results.count == 3)
+        #expect(
+            try (medians("throughput", results[0]) + medians("acknowledged p99", results[1])).allSatisfy {
+                $0 > 0
+            })
+        let bytes = try medians("bytes", results[2])
+        #expect(bytes[0] > 0 && bytes[0] < bytes[1])
+    }
+
     @Test("options select among the twelve keyed loads, and contradictions are refused")
     func points() throws {
         let all = try parse().keyed.points

@@ -5,10 +5,7 @@ internal import TextFormats
 
 /// A producer and a consumer at the end of one topic, with and without a backfill: a consumer that reads
 /// another topic from the disk as fast as it can.
-final class BackfillBenchmark: BrokerBenchmark, Benchmark {
-    /// Has the topic that the backfill reads.
-    private var loaded: LoadedServer?
-
+final class BackfillBenchmark: ColdBrokerBenchmark, Benchmark {
     private static let latency = Metric.latencies("acknowledged") { $0.operationLatency }
 
     init(_ options: BrokerOptions, _ directory: WorkDirectory) {
@@ -21,10 +18,8 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
 
     let baselineName = "alone"
 
-    var settings: [(name: String, value: String)] {
-        options.settingsText + [
-            ("stored", ByteCountText.format(Int64(options.totalByteCount))),
-            ("stored batch", ByteCountText.format(Int64(options.batchByteCount))),
+    override var settings: [(name: String, value: String)] {
+        super.settings + [
             ("answer", ByteCountText.format(Int64(options.fetchByteCount))),
             ("in flight", "\(options.inFlight)"),
             ("run", DurationText.format(nanoseconds: options.durationNanoseconds)),
@@ -36,29 +31,14 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
             + [.worstDeliveryLatency, .backfill, .diskReads, .brokerCoreShare, .clientCoreShare, .memory]
     }
 
-    func prepare() throws {
-        let loaded = try LoadedServer(.dmq, options, directory, recordsPerBatch: options.recordsPerBatch)
-        try loaded.produce(options.batchCount, inFlight: 64)
-        self.loaded = loaded
-    }
-
     func run() throws -> Sample { try measure(hasBackfill: true) }
 
     func runBaseline() throws -> Sample { try measure(hasBackfill: false) }
 
-    func finish() throws { loaded = nil }
-
     private func measure(hasBackfill: Bool) throws -> Sample {
-        guard let loaded else { return Sample() }
-        // A broker trusts the batches that it has just written or read, and checks those that it finds.
-        try loaded.restart()
+        let loaded = try coldServer()
         let segments = try loaded.openSegments()
-        try evict(segments)
-        var load = try options.traffic(
-            .endToEnd, port: loaded.server.port,
-            ["--topic", "live", "--partitions", "\(options.partitionCount)"])
-        load.rate = options.rate
-        return try BlockingTraffic.run(load) { traffic in
+        return try BlockingTraffic.run(try liveTraffic(loaded)) { traffic in
             let child = loaded.server.child
             let readBefore = dmq_child_disk_reads(child)
             var backfillByteCount: UInt64 = 0
@@ -84,12 +64,6 @@ final class BackfillBenchmark: BrokerBenchmark, Benchmark {
             byteCount += try loaded.fetchAll(until: deadline, latencies: &noLatencies).byteCount
             if dmq_nanoseconds() >= deadline { return byteCount }
             try evict(segments)
-        }
-    }
-
-    private func evict(_ segments: [any File]) throws {
-        for segment in segments {
-            if let error = segment.discardCache(from: 0) { throw error }
         }
     }
 }

@@ -6,7 +6,7 @@ import LogStorage
 enum BrokerCommand {
     enum Action: String, CommandAction {
         case produce, client, consume, latency, crowd, requests, start, restart, groups, replication, all,
-            ceiling, keyed, backfill, tiering, mirror
+            ceiling, keyed, backfill, scrub, tiering, mirror
         case batchCost = "batch-cost"
         case replicationCost = "replication-cost"
         case replicationLatency = "replication-latency"
@@ -64,6 +64,8 @@ enum BrokerCommand {
             CommandDescription(
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
+                name: "scrub", summary: "CPU time of a scrub, latency beside one, and the bytes of a repair."),
+            CommandDescription(
                 name: "tiering", summary: "Tiered storage beside plain transfers to and from the same store.",
                 notes: ["The store is a folder, unless --set gives dmq.remote.storage.url."]),
             CommandDescription(
@@ -98,7 +100,7 @@ enum BrokerCommand {
         case .requests: try RequestCostCommand(options).run()
         case .produce, .client, .consume, .latency, .crowd, .start, .restart, .groups, .replication,
             .replicationCost, .replicationLatency, .replicationPartitions, .keyed, .batchCost, .backfill,
-            .tiering, .all:
+            .scrub, .tiering, .all:
             try BrokerSuite(options).run(action)
         }
         return 0
@@ -125,13 +127,13 @@ enum BrokerCommand {
                 "fetch-bytes", .byteCount, default: "1MiB", summary: "maximum size of a fetch response"),
             CommandOption(
                 "rate", .integer(1...100_000), default: "1000",
-                summary: "latency, backfill, keyed: records per second"),
+                summary: "latency, backfill, scrub, keyed: records per second"),
             CommandOption(
                 "duration", .duration, default: "10s",
                 summary: "length of a run at a rate, of a keyed run, or of an idle measurement"),
             CommandOption(
                 "warm-up", .duration, default: "3s",
-                summary: "keyed, batch-cost, backfill: time to write before measuring"),
+                summary: "keyed, batch-cost, backfill, scrub: time to write before measuring"),
             CommandOption(
                 "producers", .integer(1...10_000), default: "1000", summary: "crowd: number of producers"),
             CommandOption(

@@ -27,6 +27,11 @@ struct BrokerSuite {
         case .keyed: return keyed(options.keyed.points, targets: true)
         case .batchCost: return keyed(options.keyed.batchCostPoints, targets: false)
         case .backfill: return [{ BackfillBenchmark(options, $0) }]
+        case .scrub:
+            return [
+                { ScrubCostBenchmark(options, $0) }, { ScrubLatencyBenchmark(options, $0) },
+                { RepairBenchmark(options, $0) },
+            ]
         case .tiering:
             let parts = options.tieringPart.map { [$0] } ?? TieringPart.allCases
             return parts.map { part in { part.benchmark(options, $0) } }
