@@ -10,6 +10,7 @@ import pytest
 from harness import RELEASED, ROOT, System
 from object_stores import KEY_ID, SECRET, MockStore
 from scripts.ports import reserve
+from stored_features import SOURCE_PORT
 
 
 def pytest_addoption(parser):
@@ -29,6 +30,7 @@ def pytest_configure(config):
     for file in RELEASED.glob("*/cluster.json"):
         for port in json.loads(file.read_text())["ports"]:
             reserve(port)
+    reserve(SOURCE_PORT)
 
 
 @pytest.hookimpl(trylast=True)

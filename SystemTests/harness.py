@@ -1,6 +1,7 @@
 """The processes of one test: brokers, scripts and other programs, with their output in the test's folder."""
 
 import contextlib
+import json
 import os
 import re
 import signal
@@ -135,6 +136,13 @@ class System:
             if finished.status >= 0:
                 break
         self._expect_success(name, finished)
+
+    def expect_no_damage(self, bootstrap: str) -> None:
+        """Scrubs a cluster. No node may have found damage since its start, repaired or not."""
+        finished = self.run(self.dmq, "cluster", "scrub", "--json", "-b", bootstrap, seconds=BROKER_SECONDS)
+        assert finished.status == 0, finished.output
+        for node in json.loads(finished.output.splitlines()[-1])["nodes"]:
+            assert node["foundCount"] == 0 and node["lastPassAgeMs"] is not None, node
 
     def logs(self) -> dict[str, str]:
         """The last lines of each log that a broker or a script has written, by its path."""

@@ -4,6 +4,7 @@ import pytest
 
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
 from rest_client import eventually
+from test_damage import damaged_node
 from test_mirrors import mirrored
 from test_queue_tools import SMALL, Queue
 
@@ -73,3 +74,8 @@ def test_a_mirror_shows_its_lag(system):
 @pytest.mark.seconds(60)
 def test_pages_stay_true_while_three_brokers_fail_in_turn(system):
     system.scenario("console_outage.py")
+
+
+@pytest.mark.seconds(8)
+def test_a_scrub_is_started_and_its_damage_is_shown(system):
+    system.script("console_scrub.py", damaged_node(system).addresses[1], system.folder)

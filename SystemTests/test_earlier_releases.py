@@ -9,12 +9,17 @@ import shutil
 
 import pytest
 
+import stored_features
 from harness import RELEASED, ROOT
+from scripts.ports import taking_turns
 
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir())
 FIRST_RELEASE = "ff5658d"
 # The first release had no replication, no backups and no public client.
 LATER_RELEASES = [release for release in RELEASES if release != FIRST_RELEASE]
+FEATURE_RELEASES = [
+    release for release in RELEASES if (RELEASED / release / stored_features.ARCHIVE).exists()
+]
 ENDS = ["clean", "killed"]
 # tools/client-interface makes sure that this file lists what the module declares.
 CLIENT_INTERFACE = ROOT / "Sources/DMQClient/PublicInterface.txt"
@@ -38,6 +43,7 @@ def open_data(system, release, end):
 def expect_complete(system, release, end):
     broker = open_data(system, release, end)
     system.script("stored_data.py", "compare", broker.address, release / "expected.json")
+    system.expect_no_damage(broker.address)
     assert broker.stop() == 0
 
 
@@ -56,6 +62,13 @@ def test_data_of_a_release_opens_completely(system, release, end):
 @pytest.mark.seconds(15)
 def test_the_killed_cluster_of_a_release_opens_and_its_backup_is_restored_and_continued(system, release):
     run_cluster(system, "compare", RELEASED / release)
+
+
+@pytest.mark.parametrize("release", FEATURE_RELEASES)
+@pytest.mark.seconds(10)
+def test_journals_queue_bucket_and_mirror_of_a_release_open_completely(system, release):
+    with taking_turns(stored_features.SOURCE_PORT):
+        stored_features.compare(system, RELEASED / release)
 
 
 @pytest.mark.parametrize("release", LATER_RELEASES)
@@ -126,7 +139,7 @@ def record_data(system, release):
 
 
 @pytest.mark.release
-@pytest.mark.seconds(60)
+@pytest.mark.seconds(150)
 def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     """DMQ_RECORD_RELEASE=NAME keeps the recorded files as Released/NAME."""
     release = new_folder(system, "release")
@@ -139,5 +152,8 @@ def test_this_build_can_be_recorded_as_a_release_and_opens_its_own_data(system):
     for end in ENDS:
         expect_complete(system, release, end)
     run_cluster(system, "compare", release)
+    with taking_turns(stored_features.SOURCE_PORT):
+        stored_features.record(system, release)
+        stored_features.compare(system, release)
     if name := os.environ.get("DMQ_RECORD_RELEASE"):
         shutil.copytree(release, RELEASED / name)

@@ -69,6 +69,8 @@ def test_promote_reverse_and_promote_again_keep_the_offsets(system):
     assert "promoted" in west.dmq("mirror list")
     west.dmq("mirror delete m")
     assert west.write("h") == [11]
+    for site in (east, west):
+        system.expect_no_damage(site.address)
 
 
 @pytest.mark.seconds(6)
@@ -129,6 +131,8 @@ def test_partitions_settings_retention_and_compaction_follow(system):
     eventually(lambda: west.text() == "fg")
     west.dmq("mirror promote m")
     assert [west.read(topic) for topic in ("t", "table")] == [east.read(topic) for topic in ("t", "table")]
+    for site in (east, west):
+        system.expect_no_damage(site.address)
 
 
 @pytest.mark.seconds(5)

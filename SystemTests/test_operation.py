@@ -393,5 +393,11 @@ def test_seeing_the_balancer_needs_describe_and_steering_it_needs_alter(system):
         assert (dmq(user, "cluster", "balance", "--pause").status == 0) == steers
         assert http(broker.address, "/api/v1/balance", user=user)[0] == (200 if sees else 403)
         assert http(broker.address, "/api/v1/balance/cancel", {}, user)[0] == (200 if steers else 403)
+        assert (dmq(user, "cluster", "scrub", "--status").status == 0) == sees
+        assert ("no damage remains" if steers else "lacks the permission") in dmq(
+            user, "cluster", "scrub"
+        ).output
+        assert http(broker.address, "/api/v1/scrub", user=user)[0] == (200 if sees else 403)
+        assert http(broker.address, "/api/v1/scrub/start", {}, user)[0] == (200 if steers else 403)
     assert dmq("watcher", "cluster", "health").status == 0
     assert http(broker.address, "/health/ready")[0] == 200

@@ -198,6 +198,7 @@ def test_three_nodes_outlast_a_silent_store_and_are_restored_from_it(system, mon
     assert "retention.ms=86400000" in description and "cleanup.policy=compact" in description
     later = new.write(3, 3, commits=True)
     assert [one[1] for one in later] == ends
+    system.expect_no_damage(new.address)
     new.await_eviction()
     eventually(lambda: new.read(0, 0, 0) == sorted(written + tail + later))
     new.dmq("restore", URL)

@@ -1,7 +1,11 @@
 """Keeps tests that run at the same time from choosing the same port."""
 
+import contextlib
+import errno
 import random
 import socket
+import time
+from collections.abc import Iterator
 
 _reserved: list[socket.socket] = []
 
@@ -21,6 +25,22 @@ def reserve(port: int) -> bool:
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     _reserved.append(holder)
     return True
+
+
+@contextlib.contextmanager
+def taking_turns(port: int) -> Iterator[None]:
+    """Waits until no other test is in such a block for the port. Stored data of releases shares its ports."""
+    # An abstract socket is a lock that has the scope of ports, and ends with its process.
+    with socket.socket(socket.AF_UNIX) as lock:
+        while True:
+            try:
+                lock.bind(f"\0dmq-test-port-{port}")
+                break
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
+                time.sleep(0.1)
+        yield
 
 
 def free_port() -> int:

@@ -25,6 +25,7 @@ from busy_machine import CALM_QUORUM, assignments
 from checks import confluent_admin_client
 from group_offsets import ask_coordinator, commit_offsets
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
+from ports import taking_turns
 from stored_data import FIRST_TIMESTAMP, differences, pack, unpack
 
 TOPIC, PARTITIONS, GROUP = "orders", range(3), "billing"
@@ -131,6 +132,10 @@ class Nodes:
             f"dmq {' '.join(words)}: status {done.returncode}\n{done.stdout}{done.stderr}"
         )
         return done.stdout
+
+    def expect_no_damage(self):
+        for node in json.loads(self.dmq("cluster", "scrub", "--json"))["nodes"]:
+            assert node["foundCount"] == 0 and node["verifiedBytes"] > 0, node
 
 
 def write_transactions(nodes, numbers):
@@ -290,6 +295,7 @@ def restore(program, backup, content):
         "group": read_group(node),
         **{name: read_list(node, name, content[name]) for name in ("acl", "quota")},
     }
+    node.expect_no_damage()
     node.kill()
     return differences(renumbered(content), found, backup.rsplit("/", 1)[1])
 
@@ -304,13 +310,15 @@ def compare(program, scratch, release):
     backup, continued = f"{scratch}/stored/backup", f"{scratch}/continued-backup"
     shutil.copytree(backup, continued)
     nodes = Nodes(program, f"{scratch}/stored", stored["ports"])
-    nodes.start()
-    faults = list(differences(expected, read(nodes, expected), "cluster"))
-    write_transactions(nodes, range(102, 105))
-    wait_for_markers(nodes, 104)
-    later = read(nodes, expected)
-    nodes.dmq("backup", continued)
-    nodes.kill()
+    with taking_turns(stored["ports"][0]):
+        nodes.start()
+        faults = list(differences(expected, read(nodes, expected), "cluster"))
+        write_transactions(nodes, range(102, 105))
+        wait_for_markers(nodes, 104)
+        later = read(nodes, expected)
+        nodes.dmq("backup", continued)
+        nodes.expect_no_damage()
+        nodes.kill()
     faults += restore(program, backup, expected)
     faults += restore(program, continued, later)
     sys.exit("\n".join(faults) or None)
