@@ -142,6 +142,9 @@ def run(options):
     print(f"{len(load.acknowledged)} numbered records acknowledged, {count} found")
     groups.judge(group, ends)
     problems = session.judge()
+    scrub = upgrade.dmq("cluster", "scrub", "--json")
+    assert scrub.returncode == 0, scrub
+    assert not any(node["foundCount"] for node in json.loads(scrub.stdout)["nodes"]), scrub.stdout
     status = cluster.stop()
     assert not problems, f"{len(problems)} problems"
     assert status == 0, f"a broker ended with status {status}"
