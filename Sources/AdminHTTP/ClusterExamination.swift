@@ -54,7 +54,9 @@ struct ClusterExamination {
         let unreadable = UnreadableSettingsField.text(
             in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
         if let finding = Finding.ofUnreadableSettings(unreadable) { facts.blockers.append(finding) }
-        let visible = try call.describable(topics: survey.topics)
+        facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
+        let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)
+        let visible = try call.describable(topics: Array(survey.topics) + damaged)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
     }
 
@@ -185,7 +187,7 @@ extension Finding {
     var hint: String { severity == .advice ? "Run \(remedy)." : Self.sentence(remedy) }
 
     /// Names of commands, topics and users keep their spelling.
-    private static func sentence(_ text: String) -> String {
+    static func sentence(_ text: String) -> String {
         let first = text.prefix { $0 != " " }
         let isWord = first != "dmq" && first.allSatisfy(\.isLetter)
         return (isWord ? text.prefix(1).uppercased() + text.dropFirst() : text) + "."
