@@ -117,7 +117,8 @@ struct BatchScanner {
             // The scan begins again after each load, so a long one doubles its loads.
             let ahead = max(position - startPosition, Int64(ReadBudget.smallestLoadByteCount))
             try segment.requireRecords(
-                position..<position + Int64(byteCount), loadingUpTo: max(min(position + ahead, intactEnd), position),
+                position..<position + Int64(byteCount),
+                loadingUpTo: max(min(position + ahead, intactEnd), position),
                 access)
         }
         do {

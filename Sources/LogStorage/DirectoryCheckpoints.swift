@@ -50,7 +50,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         let files = try CheckpointFiles(directory, lastRun)
         self.files = Locked(files)
         state = Locked(
-            State(offsets: files.inventory.logs, scrub: files.inventory.scrub, version: files.isBehind ? 1 : 0))
+            State(
+                offsets: files.inventory.logs, scrub: files.inventory.scrub, version: files.isBehind ? 1 : 0))
     }
 
     /// The scrubber's position. The next `write` stores a change.
@@ -160,9 +161,12 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
 
     /// Records durably that this release has registered with `epoch`, before `.dmq_brokerepoch` says so.
     func writeBrokerEpoch(_ epoch: Int64) throws(LogError) {
-        files.withLock { $0.inventory.brokerEpoch = epoch }
+        files.withLock { ($0.inventory.brokerEpoch, $0.storedBrokerEpoch) = (epoch, nil) }
         try write([])
     }
+
+    /// `.dmq_brokerepoch` has `epoch` now, so `scrub` can check it.
+    func noteStored(brokerEpoch epoch: Int64) { files.withLock { $0.storedBrokerEpoch = epoch } }
 
     /// Writes all changes, and records durably that the clean shutdown marker is about to be written.
     func close(markerEpoch: Int64) throws(LogError) {

@@ -21,7 +21,8 @@ struct DirectoryOpener {
         let lock = try takeLock()
         let directory = LogDirectory(
             path: path, fileSystem: fileSystem, logger: logger,
-            reserveByteCount: configuration.reserveByteCount, recycleByteCount: configuration.recycleByteCount,
+            reserveByteCount: configuration.reserveByteCount,
+            recycleByteCount: configuration.recycleByteCount,
             timeSource: timeSource)
         var lastRun = CheckpointFiles.LastRun(inventory: try readInventory(restoringPropertiesOf: directory))
         let properties = try ownerProperties(clusterID: &clusterID, newID: newID)
@@ -69,7 +70,8 @@ struct DirectoryOpener {
             }
             let inventory = try SmallFile(
                 inventoryPath, maximumByteCount: InventoryFile.maximumByteCount, fileSystem)
-            let copy = inventory.bytes.flatMap { InventoryFile(parsing: $0, withLogs: false) }?.properties ?? []
+            let copy =
+                inventory.bytes.flatMap { InventoryFile(parsing: $0, withLogs: false) }?.properties ?? []
             guard (try? MetaProperties(parsing: copy, path: propertiesPath))?.nodeID == configuration.nodeID
             else {
                 if let example { throw Failure.refused(.unrelatedFiles(path: path, example: example)) }

@@ -30,11 +30,13 @@ struct EpochRecovery {
         let path = LogLayout.path(recovery.place.path, LogLayout.leaderEpochCheckpoint)
         let file = try SmallFile(path, maximumByteCount: LeaderEpochCache.maximumByteCount, fileSystem)
         let stored =
-            file == .missing ? LeaderEpochCache() : try? LeaderEpochCache(parsing: file.bytes ?? [], path: path)
+            file == .missing
+            ? LeaderEpochCache() : try? LeaderEpochCache(parsing: file.bytes ?? [], path: path)
         var epochs = stored ?? LeaderEpochCache()
         let recorded = recovery.audit.leaderEpochs
         if recorded == nil,
-            stored == nil || file != .missing && epochs.entries.isEmpty && log.logEndOffset > log.logStartOffset
+            stored == nil
+                || file != .missing && epochs.entries.isEmpty && log.logEndOffset > log.logStartOffset
         {
             if stored == nil {
                 recovery.logger.log(
@@ -65,7 +67,8 @@ struct EpochRecovery {
     }
 
     private func addScanned(to epochs: inout LeaderEpochCache, from offset: Offset, _ log: RecoveredLog) {
-        for entry in scanned where entry.startOffset >= offset && entry.epoch > epochs.latest?.epoch ?? .none {
+        for entry in scanned where entry.startOffset >= offset && entry.epoch > epochs.latest?.epoch ?? .none
+        {
             epochs.assign(entry.epoch, entry.startOffset)
         }
         epochs.truncateFromStart(log.logStartOffset)

@@ -319,8 +319,10 @@ struct LogRecovery {
                 if header.baseOffset >= recordedEpochsEnd { epochs.note(header) }
             case .end(let end, let reason):
                 log.logEndOffset = max(log.logEndOffset, nextOffset)
-                let facts = facts(end, next: next, recoveryPoint, hasGaps: hasGaps && !audit.reachesNext(segment))
-                if let found = try skipDamage(in: segment, file, facts, reason, scanner.position, next: next) {
+                let facts = facts(
+                    end, next: next, recoveryPoint, hasGaps: hasGaps && !audit.reachesNext(segment))
+                if let found = try skipDamage(in: segment, file, facts, reason, scanner.position, next: next)
+                {
                     nextOffset = found.offset
                     scanner = try self.scanner(of: segment, file, from: found, next: next, buffer)
                     continue
@@ -333,7 +335,8 @@ struct LogRecovery {
     }
 
     private func scanner(
-        of segment: LogSegment, _ file: any File, from start: OffsetPosition, next: Offset?, _ buffer: IOBuffer
+        of segment: LogSegment, _ file: any File, from start: OffsetPosition, next: Offset?,
+        _ buffer: IOBuffer
     ) throws(IOError) -> SegmentScanner {
         let order = OffsetOrder(from: start.offset, to: next ?? audit.closedEndOffset)
         guard opening.doubtedSegments.contains(segment.baseOffset) else {
@@ -342,7 +345,8 @@ struct LogRecovery {
                 buffer: buffer)
         }
         return try SegmentScanner(
-            PacedReader(file), start.position..<Int64.max, segmentBaseOffset: segment.baseOffset, order: order)
+            PacedReader(file), start.position..<Int64.max, segmentBaseOffset: segment.baseOffset, order: order
+        )
     }
 
     /// The offset below which all records are known to have been synced.
@@ -360,7 +364,8 @@ struct LogRecovery {
         guard let found = try survey.findBatch(after: position, from: log.logEndOffset) else { return nil }
         segment.health.faults.append(
             SegmentFault(
-                positions: position..<found.position, offsets: log.logEndOffset..<found.offset, reason: reason))
+                positions: position..<found.position, offsets: log.logEndOffset..<found.offset, reason: reason
+            ))
         segment.byteCount = found.position
         return found
     }

@@ -135,7 +135,9 @@ extension PartitionLog {
 
     func newestMilliseconds(of segment: LogSegment) throws -> Int64 {
         // The newest record may be among the damaged ones.
-        if !segment.health.faults.isEmpty, segment.health.digests == nil { return segment.createdMilliseconds }
+        if !segment.health.faults.isEmpty, segment.health.digests == nil {
+            return segment.createdMilliseconds
+        }
         if let largest = try segment.largestTimestamp(), largest.timestamp.rawValue >= 0 {
             return largest.timestamp.rawValue
         }

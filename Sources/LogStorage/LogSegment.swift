@@ -121,7 +121,8 @@ final class LogSegment {
 
     /// Walks the headers of the batches between two positions.
     func scanner(from start: Int64, to end: Int64, buffer: IOBuffer) throws(LogError) -> BatchScanner {
-        BatchScanner(file: try fileForReading(), from: start, to: end, buffer: buffer, skipping: health.faults)
+        BatchScanner(
+            file: try fileForReading(), from: start, to: end, buffer: buffer, skipping: health.faults)
     }
 
     func offsetIndex() throws(LogError) -> OffsetIndex {

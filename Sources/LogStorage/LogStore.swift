@@ -156,7 +156,8 @@ public final class LogStore: Sendable {
                 throw .duplicateDirectory(path)
             }
             let opener = DirectoryOpener(
-                path: path, configuration: configuration, fileSystem: fileSystem, timeSource: timeSource, logger: logger,
+                path: path, configuration: configuration, fileSystem: fileSystem, timeSource: timeSource,
+                logger: logger,
                 run: run ?? { jobs in for job in jobs { job() } })
             do throws(DirectoryOpener.Failure) {
                 let next = try opener.open(clusterID: &clusterID, newID: newID)
@@ -244,6 +245,7 @@ public final class LogStore: Sendable {
         guard directory.failure == nil else { return }
         do {
             try BrokerEpochFile.write(epoch, to: path, directory.fileSystem)
+            opened(directory)?.checkpoints.noteStored(brokerEpoch: epoch)
         } catch {
             _ = directory.writeFailed(error)
             logger.log(

@@ -209,7 +209,9 @@ extension PartitionLog {
         let (group, names) = (swap.group, swap.names)
         // The job removes the producer snapshots below the segment's end.
         cutCount += 1
-        if let snapshotOffset, snapshotOffset < group.nextBaseOffset, !group.isRepair { self.snapshotOffset = nil }
+        if let snapshotOffset, snapshotOffset < group.nextBaseOffset, !group.isRepair {
+            self.snapshotOffset = nil
+        }
         let purged = Locked(purgedEndOffset)
         let work = { @Sendable (place: LogPlace) in try SegmentSwap.commit(group, in: place, names, purged) }
         try startFileWork("compaction", work) { [self] error in

@@ -164,7 +164,9 @@ extension PartitionLog {
         if access.verifiesAll || segment.uncheckedBytes.overlaps(start.position..<position),
             let fault = try fault(inSegment: index, from: offset, upTo: position, access)
         {
-            guard fault.position > start.position, fault.position < position else { throw fault.error(path: segment.filePath) }
+            guard fault.position > start.position, fault.position < position else {
+                throw fault.error(path: segment.filePath)
+            }
             // Return the intact batches before the fault.
             return try slice(
                 ofSegment: index, from: offset, start, end: fault.position,

@@ -97,7 +97,8 @@ extension PartitionLog {
             offsets: segment.baseOffset..<end, lastEpoch: leaderEpoch(at: end - 1) ?? .none,
             createdMilliseconds: segment.createdMilliseconds,
             abortedTransactions: try abortedTransactions(from: start, upTo: end, access: access),
-            producers: producers.entries.compactMap { $0.state(before: end) })
+            producers: producers.entries.compactMap { $0.state(before: end) },
+            mayEndEarly: segment.health.mayEndEarly)
     }
 }
 

@@ -105,7 +105,7 @@ public final class PartitionLog {
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.
     var copyInProgress: CopyInProgress?
     /// Set while the log prepares for another lane. No checkpoint, retention or compaction begins meanwhile.
-    var isLeavingLane = false
+    public internal(set) var isLeavingLane = false
     /// The checkpoint rounds and the steps of `afterFileWork` that will use the log in a later turn.
     var pendingStepCount = 0
     /// The offset below which compaction may have removed expired tombstones or transaction markers; see

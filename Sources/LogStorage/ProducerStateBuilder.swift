@@ -57,7 +57,8 @@ struct ProducerStateBuilder {
         _ oldest: Offset, atMost limit: Offset, logStartOffset: Offset
     ) throws(LogError) -> Result {
         do {
-            for offset in try place.snapshotOffsets().sorted(by: >) where offset >= oldest && offset <= limit {
+            for offset in try place.snapshotOffsets().sorted(by: >) where offset >= oldest && offset <= limit
+            {
                 guard let entries = try place.loadSnapshot(at: offset) else { continue }
                 var producers = empty
                 producers.load(entries, endOffset: offset, now: context.now)
@@ -168,7 +169,8 @@ extension LogPlace {
     func loadSnapshot(at offset: Offset) throws(IOError) -> [ProducerEntry]? {
         if let entries = try readSnapshot(at: offset) { return entries }
         let path = filePath(.producerSnapshot, offset)
-        directory.logger.log(.warn, "producer snapshot unusable, rebuilt from the log", [LogField("path", path)])
+        directory.logger.log(
+            .warn, "producer snapshot unusable, rebuilt from the log", [LogField("path", path)])
         try SegmentSwap.removeIfPresent(path, fileSystem)
         return nil
     }

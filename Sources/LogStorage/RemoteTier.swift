@@ -68,6 +68,8 @@ public struct ClosedSegment: Sendable {
     public let abortedTransactions: [AbortedTransaction]
     /// What a replica that begins after the segment has to know of producers.
     public let producers: [ProducerEntry]
+    /// Whether Kafka's compaction may have removed the last batches.
+    var mayEndEarly = true
 
     /// Reads all batches, and verifies their checksums and the order of their offsets.
     public func forEachBatch(_ body: (RecordBatchHeader, BufferSlice) -> Void) throws(LogError) {
@@ -77,13 +79,19 @@ public struct ClosedSegment: Sendable {
             var scanner = try SegmentScanner(
                 file: file, from: 0, segmentBaseOffset: offsets.lowerBound,
                 order: OffsetOrder(from: offsets.lowerBound, to: offsets.upperBound), buffer: buffer)
+            var end = offsets.lowerBound
             while scanner.position < byteCount {
                 switch try scanner.next() {
                 case .batch(let header, let position):
+                    end = header.nextOffset
                     body(header, try scanner.bytes(of: header, at: position))
                 case .end(_, let reason):
                     throw LogError.corrupt(path: file.path, position: scanner.position, reason: reason)
                 }
+            }
+            guard end == offsets.upperBound || mayEndEarly else {
+                throw LogError.corrupt(
+                    path: file.path, position: byteCount, reason: "it ends at offset \(end)")
             }
         } catch {
             throw LogError(reading: error)

@@ -20,8 +20,8 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private var fetchWaiters = FetchWaiters()
     /// Set when another role begins.
     private var hasEnded = false
-    /// Whether a leader may have heard where the log ends.
-    var hasFetched = false
+    /// Whether the log was damaged when the replica began to follow its leader.
+    private var beganDamaged = false
     /// The high watermark is still that of a checkpoint, which may be far behind the committed records.
     var hasStaleHighWatermark = false
     private lazy var observer = ObserverRelay(to: self)
@@ -56,7 +56,15 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     }
 
     /// Whether a pause of fetches may end: the disk works, and no answer waits for it.
-    var canFetch: Bool { log.directory.failure == nil && fileWaitCount == 0 }
+    var canFetch: Bool { log.directory.failure == nil && fileWaitCount == 0 && !waitsForRepair }
+
+    /// Whether the replica fetches nothing until the first attempt to repair its log has ended. It would
+    /// otherwise join the in-sync replicas, and might be elected. It does not wait if producers need it.
+    var waitsForRepair: Bool {
+        guard beganDamaged, let nodeID = fetcher?.context.nodeID else { return false }
+        let inSync = assignment.inSyncReplicas
+        return !inSync.contains(nodeID) && inSync.count >= assignment.neededInSyncReplicas && log.awaitsRepair
+    }
 
     /// Whether all of the log is in its file. Only then may the leader be told where it ends.
     var isWritten: Bool { log.writtenEndOffset == log.logEndOffset }
@@ -82,16 +90,10 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if isSynced { log.requestSync() }
     }
 
-    /// Cuts off damaged records and all behind them, so that they are fetched again. Otherwise the replica
-    /// would join the in-sync replicas with a hole, and might be elected.
-    ///
-    /// Only before the first fetch, and not while in sync: a leader counts on the records that it knows of.
-    func beginFetching(nodeID: Int32) throws(LogError) {
+    /// Prepares the log for the records of another leader.
+    func beginFetching() throws(LogError) {
         try log.limitPurgedEndOffset()
-        defer { hasFetched = true }
-        guard !hasFetched, !assignment.inSyncReplicas.contains(nodeID), let offset = log.firstDamagedOffset
-        else { return }
-        try cut(to: offset)
+        beganDamaged = log.awaitsRepair
     }
 
     /// The log has moved to another directory.

@@ -147,6 +147,10 @@ extension LeaderReplica {
             throw .unknownLeaderEpoch(partition, asked: progress.lastFetchedEpoch, current: leaderEpoch)
         }
         if let diverging = divergence(of: progress) {
+            // The follower's log may have the only copy of what this one lacks.
+            if diverging == .wholeLog, log.lacksRecords {
+                throw .log(partition, .awaitsRepair(reason: "a follower cannot copy a damaged log"))
+            }
             if diverging == .wholeLog { followers[index].abandonCopy(progress) }
             return diverging
         }

@@ -90,6 +90,7 @@ final class ReplicaFetcher {
         replicas[replica.partition] = replica
         replica.fetcher = self
         replica.fetchState = FetchState()
+        if replica.waitsForRepair { delay(replica, until: .zero) }
         note(replica)
     }
 
@@ -105,7 +106,7 @@ final class ReplicaFetcher {
     /// What failed may go well now: the partition's metadata has changed, or enough time has passed.
     func revive(_ replica: FollowerReplica) {
         // A log directory that failed is out of use until the next start.
-        if replica.log.directory.failure != nil { return }
+        if replica.log.directory.failure != nil || replica.waitsForRepair { return }
         if replica.fetchState.retryTime != nil {
             replica.fetchState.retryTime = nil
             delayed.removeAll { $0 === replica }

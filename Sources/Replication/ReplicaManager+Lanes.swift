@@ -39,7 +39,6 @@ struct LeadershipState {
 private struct FollowingState {
     let assignment: PartitionAssignment
     let leaderOffsets: (highWatermark: Offset, logStart: Offset)?
-    let hasFetched: Bool
     let hasStaleHighWatermark: Bool
 }
 
@@ -93,7 +92,6 @@ extension ReplicaManager {
         case (.follower(let state), let log?):
             let follower = FollowerReplica(log: log, assignment: state.assignment)
             follower.leaderOffsets = state.leaderOffsets
-            follower.hasFetched = state.hasFetched
             follower.hasStaleHighWatermark = state.hasStaleHighWatermark
             replicas[partition] = .follower(follower)
         case (.offline(let reason), _): replicas[partition] = .offline(reason: reason)
@@ -136,8 +134,8 @@ extension FollowerReplica {
     fileprivate func detach() -> FollowingState {
         end()
         return FollowingState(
-            assignment: assignment, leaderOffsets: leaderOffsets, hasFetched: hasFetched,
-            hasStaleHighWatermark: hasStaleHighWatermark)
+            assignment: assignment, leaderOffsets: leaderOffsets, hasStaleHighWatermark: hasStaleHighWatermark
+        )
     }
 }
 

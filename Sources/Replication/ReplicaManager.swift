@@ -204,7 +204,7 @@ public final class ReplicaManager {
         if let fetcher, follower.fetcher === fetcher { return fetcher.revive(follower) }
         follower.fetcher?.remove(follower)
         guard let fetcher else { return }
-        do { try follower.beginFetching(nodeID: context.nodeID) } catch { throw .log(partition, error) }
+        do { try follower.beginFetching() } catch { throw .log(partition, error) }
         fetcher.add(follower)
     }
 

@@ -181,6 +181,9 @@ extension AlterPartition: BrokerCommand {
                         if let report = change.report {
                             data.unknownTaggedFields = [LogEndField.make(report)]
                         }
+                        if let successor = change.successor {
+                            data.unknownTaggedFields.append(SuccessorField.make(Int64(successor)))
+                        }
                         return data
                     })
             })

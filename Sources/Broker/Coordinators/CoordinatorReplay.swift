@@ -46,7 +46,7 @@ struct CoordinatorReplay {
         let from = start(in: leader.log)
         if from >= leader.log.logEndOffset { return nil }
         return try leader.read(
-            from: from, maximumByteCount: Self.pieceByteCount, limit: .logEnd, access: access
+            from: from, maximumByteCount: Self.pieceByteCount, limit: .logEnd, access: access.verifying
         ).slice
     }
 

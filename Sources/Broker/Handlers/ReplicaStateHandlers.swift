@@ -31,6 +31,8 @@ enum ReplicaStateHandlers {
                     leaderRecoveryState: LeaderRecoveryState(rawValue: partition.leaderRecoveryState)
                         ?? .recovered)
                 change.report = LogEndField.read(partition.unknownTaggedFields)
+                change.successor = SuccessorField.read(partition.unknownTaggedFields).flatMap(
+                    Int32.init(exactly:))
                 return change
             }
         }

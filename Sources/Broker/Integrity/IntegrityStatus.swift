@@ -9,7 +9,7 @@ public struct IntegrityStatus: Sendable {
         public let offsets: Range<Offset>
         public let path: String
         public let reason: String
-        /// Why the last attempt to repair it has failed; nil while the first attempt runs.
+        /// Why the last attempt to repair it has failed; nil during the first attempts.
         public let obstacle: String?
     }
 
@@ -31,9 +31,6 @@ public struct IntegrityStatus: Sendable {
         /// When the last complete pass ended, in milliseconds since the Unix epoch; survives a restart.
         public var finishedMilliseconds: Int64?
     }
-
-    /// The most entries of `recentRepairs`.
-    static let repairLimit = 20
 
     /// The damage that remains, ordered by partition and offset.
     public var damage: [Damage] = []

@@ -18,6 +18,10 @@ enum BlockingResource: Hashable, Sendable {
     /// A log directory, for the small reads of look-ups and coordinators, which must not queue behind
     /// backfills.
     case lookUps(in: String)
+    /// A log directory, for the scrubber, which rests between its reads.
+    case scrubs(of: String)
+    /// A log directory, for checks of suspect segments and for repairs.
+    case repairs(in: String)
     /// The `DiskMonitor` of a log directory, which waits for time to pass.
     case watch(of: String)
     /// A log directory, for its `DiskProbe`.

@@ -58,6 +58,8 @@ final class BrokerLane: @unchecked Sendable {
     private let logEnds: LogEndReporter
     private let flusher: LogFlusher
     let pacer: SyncPacer
+    /// Its timers keep it alive.
+    weak var maintenance: LaneMaintenance?
     /// The lane has its logs and follows the metadata.
     private(set) var hasBegun = false
     /// Fetches to read again once the turn has written its appends.
@@ -228,7 +230,7 @@ final class BrokerLane: @unchecked Sendable {
         // TCP retransmits ever more rarely, so a new connection is quicker once the peer is back.
         for id in view.silentPeers.subtracting(before.silentPeers).sorted() {
             core.peers.abandon(id, [.replicaFetches, .replicaProgress, .partitions], "it does not answer")
-            core.peers.abandon(id, [.shareState, .queueFigures], "it does not answer")
+            core.peers.abandon(id, [.shareState, .queueFigures, .repairs], "it does not answer")
         }
         if view.isCutOff || before.isCutOff || view.honorsDemotions != before.honorsDemotions { applyLed() }
     }

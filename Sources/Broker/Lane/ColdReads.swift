@@ -108,6 +108,24 @@ final class ColdReads: @unchecked Sendable {
         report(read.run(lane.timeSource) { _ in true })
     }
 
+    /// Waits on a worker for some nanoseconds. Returns false once the node stops.
+    typealias Rest = @Sendable (UInt64) -> Bool
+
+    /// Runs other work that reads a log directory as `load` does, and passes its result to `then`.
+    func run<Value: Sendable>(
+        _ resource: BlockingResource, _ work: @escaping @Sendable (@escaping Rest) -> Value,
+        then: @escaping (Value) -> Void
+    ) {
+        nonisolated(unsafe) let then = then
+        let report: @Sendable (Value) -> Void = { [self] value in
+            _ = lane.submit { [self] in if !hasEnded.load(ordering: .relaxed) { then(value) } }
+        }
+        if hasEnded.load(ordering: .relaxed) || reader.submit(resource, { [self] in report(work(rest)) }) {
+            return
+        }
+        report(work { _ in true })
+    }
+
     /// On a worker. Returns false once the node stops.
     private func rest(nanoseconds: UInt64) -> Bool {
         if nanoseconds > 0 && reader.takesPauses { pause.wait(nanoseconds: nanoseconds) }

@@ -1,5 +1,6 @@
 internal import Base
 internal import LogStorage
+internal import RaftController
 internal import RecordFormat
 internal import Settings
 internal import SystemIO
@@ -32,6 +33,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
     }
 
     func start() {
+        broker.maintenance = self
         schedule(.retention)
         schedule(.checkpoint)
         schedule(.retry)
@@ -70,7 +72,12 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         case .compaction:
             core.compact()
             if core.logs.wantsCheckpoint { checkpoint() }
-        case .snapshot: broker.controller.host?.maintain()
+        case .snapshot:
+            broker.controller.host?.maintain()
+            let integrity = broker.controller.host?.controller.metadataLogIntegrity
+            broker.serviceIfRunning(IntegrityService.self)?.board.state.withLock {
+                $0.metadataLog = integrity
+            }
         case .retry:
             broker.retryReplicas()
             if core.logs.store.lacksRoom { maintain() }
@@ -88,7 +95,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
 
     /// A checkpoint needs a sync of each log that was written to, and of the files: another thread waits for
     /// them. Each log directory has a round of its own, so that a slow disk delays no other.
-    private func checkpoint() {
+    func checkpoint() {
         for opened in core.logs.store.onlineDirectories {
             let directory = opened.directory
             guard checkpointing.insert(directory.path).inserted else { continue }

@@ -34,6 +34,7 @@ final class NodeAssembly: @unchecked Sendable {
             NodeTLSWatch.self,
             LoadSampler.self,
             TieringService.self,
+            IntegrityService.self,
             MirrorService.self,
             TelemetryService.self,
             ConsumerLagReader.self,

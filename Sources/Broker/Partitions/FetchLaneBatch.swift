@@ -233,7 +233,8 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
             item.answer.throttlePause = pause
             return
         }
-        try readRecords(item, from: leader, room)
+        // A replica that catches up must not inherit damage, wherever the bytes come from.
+        try readRecords(item, from: leader, room, verifies: !leader.inSyncReplicas.contains(follower.nodeID))
         if item.sessionPart != nil, isAtCommittedEnd(item), asked.fetchOffset == leader.log.writtenEndOffset,
             leader.hasAllInSync(follower: follower.nodeID)
         {
@@ -270,12 +271,13 @@ final class FetchLaneBatch: FetchWaiter, @unchecked Sendable {
     /// Finds the records from the fetch offset on that fit into the response.
     @inline(__always)
     private func readRecords(
-        _ item: FetchItem, from replica: any ReadableReplica, _ room: Room
+        _ item: FetchItem, from replica: any ReadableReplica, _ room: Room, verifies: Bool = false
     ) throws(ReplicaError) {
         let limit = max(0, min(Int(item.asked.maxBytes), room.byteCount))
         if !owner.coldFetches.isEmpty && isKnownCold(item, room) { return postpone(item, of: replica) }
         do throws(ReplicaError) {
-            try search(item, in: replica, limit: limit, owner.core.coldReads.access)
+            let access = owner.core.coldReads.access
+            try search(item, in: replica, limit: limit, verifies ? access.verifying : access)
             if !owner.coldFetches.isEmpty { owner.coldFetches.forget(place(of: item)) }
         } catch {
             guard case .log(_, .notInMemory(let read)) = error else {

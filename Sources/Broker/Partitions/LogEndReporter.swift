@@ -89,7 +89,7 @@ final class LogEndReporter: @unchecked Sendable {
 
     /// A log with a hole names no epoch, so that it loses against every whole log with records.
     private static func end(of log: PartitionLog) -> LogEnd {
-        if let offset = log.firstDamagedOffset { return LogEnd(epoch: .none, offset: offset) }
+        if log.lacksRecords { return LogEnd(epoch: .none, offset: log.logEndOffset) }
         return LogEnd(epoch: log.latestLeaderEpoch ?? .none, offset: log.logEndOffset)
     }
 }

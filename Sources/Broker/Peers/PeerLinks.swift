@@ -49,6 +49,8 @@ final class PeerLinks {
         case replicaFetches
         /// Fetches of followers that only report their progress and are answered at once.
         case replicaProgress
+        /// Reads of other replicas for the repair of a damaged one.
+        case repairs
         /// A request that may wait at the other node, see `askWaiting`.
         case waiting(Int)
 
@@ -58,7 +60,8 @@ final class PeerLinks {
             case .voterScrubs: true
             case .metadataLog, .elections, .voters, .membership, .commands, .loadReports, .voterContact: true
             case .partitions, .forwardedRecords, .ownRecords, .probes, .replicaFetches, .replicaProgress,
-                .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .waiting:
+                .pings, .brokerContact, .shareState, .queueFigures, .mirrorReports, .mirrorCommits, .repairs,
+                .waiting:
                 false
             }
         }

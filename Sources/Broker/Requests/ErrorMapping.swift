@@ -23,7 +23,7 @@ enum ErrorMapping {
 
     static func code(_ error: LogError) -> ErrorCode {
         switch error {
-        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile, .awaitsFileWork:
+        case .io, .directoryOffline, .noSpace, .tooManyOpenFiles, .stateFile, .awaitsFileWork, .awaitsRepair:
             .kafkaStorageError
         case .offsetOutOfRange: .offsetOutOfRange
         case .batch(let error, _): code(error)

@@ -102,6 +102,7 @@ public enum APIKey: Int16, Hashable, Sendable, CaseIterable {
     case updateMirror = 241
     case mirrorProgress = 242
     case scrub = 250
+    case readReplica = 251
 }
 
 extension APIKey {
@@ -360,6 +361,7 @@ extension APIKey {
         "",  // 248
         "",  // 249
         "Scrub",  // 250 Scrub
+        "ReadReplica",  // 251 ReadReplica
     ]
 
     /// The versions that this code can read and write. A broker may serve fewer.
@@ -617,6 +619,7 @@ extension APIKey {
         0...0,  // 248
         0...0,  // 249
         0...0,  // 250 Scrub
+        0...0,  // 251 ReadReplica
     ]
 
     /// The first version with compact lengths and tagged fields; past all when there is none.
@@ -874,5 +877,6 @@ extension APIKey {
         Int16.max,  // 248
         Int16.max,  // 249
         0,  // 250 Scrub
+        0,  // 251 ReadReplica
     ]
 }

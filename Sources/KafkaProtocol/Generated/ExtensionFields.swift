@@ -642,6 +642,21 @@ public enum StrayBytesField {
     }
 }
 
+/// In `AlterPartitionRequest.PartitionData`: The in-sync replica to which a damaged leader hands over.
+public enum SuccessorField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
 /// In `FetchRequest.FetchPartition`: All records before this offset are on the follower's stable storage.
 /// For Kafka's followers, which do not send it, the fetch offset counts.
 public enum SyncedEndOffsetField {

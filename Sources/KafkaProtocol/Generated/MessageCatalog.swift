@@ -103,6 +103,7 @@ public enum MessageCatalog {
         UpdateMirrorRequest.self,
         MirrorProgressRequest.self,
         ScrubRequest.self,
+        ReadReplicaRequest.self,
     ]
 
     /// By API key.
@@ -205,6 +206,7 @@ public enum MessageCatalog {
         UpdateMirrorResponse.self,
         MirrorProgressResponse.self,
         ScrubResponse.self,
+        ReadReplicaResponse.self,
     ]
 
     /// By name.

@@ -1,5 +1,5 @@
 public import Base
-internal import RecordFormat
+public import RecordFormat
 internal import SystemIO
 
 /// Compacts logs in the background, beginning with the log that has the largest uncompacted share. The work
@@ -96,7 +96,7 @@ public final class LogCleaner: Sendable {
     }
 
     /// Whether a round, even a cancelled one, may still write or remove files of the partition.
-    func isBusy(with partition: TopicPartition) -> Bool {
+    public func isBusy(with partition: TopicPartition) -> Bool {
         state.withLock { $0.busyLanes.values.contains(partition) }
     }
 

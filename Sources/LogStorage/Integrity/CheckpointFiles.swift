@@ -50,6 +50,8 @@ struct CheckpointFiles: Sendable {
     private let directory: LogDirectory
     /// What the next write stores.
     var inventory = InventoryFile()
+    /// What this process has written to `.dmq_brokerepoch`; nil while that is not done.
+    var storedBrokerEpoch: Int64?
     /// The checksum of the inventory on disk; nil if there is none.
     private var inventoryDigest: IndexDigest?
     /// The checksum of each checkpoint file on disk, 0 for a missing one.
@@ -179,6 +181,9 @@ struct CheckpointFiles: Sendable {
         if !defects.isEmpty { try write(Kind.allCases) }
         for (path, reason) in defects { directory.ledger.noteRepaired(path, reason) }
         try directory.restore(LogLayout.path(directory.path, LogLayout.metaProperties), inventory.properties)
+        guard let storedBrokerEpoch else { return }
+        try directory.restore(
+            LogLayout.path(directory.path, LogLayout.brokerEpochFile), NumberFile.encode(storedBrokerEpoch))
     }
 }
 

@@ -79,6 +79,12 @@ extension PartitionLog {
         return isKnown && integrity.hasNoCopy ? error : .awaitsRepair(reason: "\(error)")
     }
 
+    /// Asks for a check of the segment with `offset`, unless its damage is known.
+    public func suspectSegment(at offset: Offset) {
+        let segment = segments[segments.floorIndex(offset) ?? 0]
+        if !segment.health.isDamaged { segment.suspect() }
+    }
+
     /// Throws while producer state and transaction indexes lack batches that a repair is about to fetch.
     @inline(__always)
     func checkProducersAreKnown() throws(LogError) {

@@ -19,6 +19,7 @@ public final class SegmentCheck: @unchecked Sendable {
 
     /// The offsets of the segment's written batches.
     public let offsets: Range<Offset>
+    public let isOfLastSegment: Bool
     private let segment: LogSegment
     private let source: SegmentSource
     private let health: SegmentHealth
@@ -37,6 +38,7 @@ public final class SegmentCheck: @unchecked Sendable {
         let index = log.segments.floorIndex(offset) ?? 0
         segment = log.segments[index]
         isSealed = segment.isSealed
+        isOfLastSegment = segment === log.segments.active
         if !isSealed {
             // The indexes already have the entries of batches that wait to be written.
             guard log.writtenEndOffset == log.logEndOffset else { return nil }
@@ -47,6 +49,8 @@ public final class SegmentCheck: @unchecked Sendable {
                 $0 * TransactionIndex.entryByteCount
             }
         }
+        // The check brings pages from the disk into the cache, where readers may find them first.
+        segment.distrustOffsets()
         source = SegmentSource(log, index)
         offsets = source.offsets
         health = segment.health
@@ -54,6 +58,9 @@ public final class SegmentCheck: @unchecked Sendable {
         isCompacted = log.configuration.cleanupPolicy.contains(.compact)
         lacksHistory = log.lacksRecords || log.integrity.leftovers.doubtfulOffset != nil
     }
+
+    /// The size of the batches to verify.
+    public var byteCount: Int64 { source.byteCount }
 
     /// Reads the files, and waits for the disk.
     /// - Parameter pause: is called after each read with its size and the least pause; false cancels.
@@ -150,7 +157,7 @@ public final class SegmentCheck: @unchecked Sendable {
         if !found.faults.isEmpty || found.defect != nil {
             segment.distrustOffsets()
             log.readPositions.removeAll()
-            log.cancelCleaning()
+            if !log.integrity.isRepairing { log.cancelCleaning() }
             log.place.onSuspicion?()
         } else {
             segment.health.digests = found.digests
@@ -158,7 +165,8 @@ public final class SegmentCheck: @unchecked Sendable {
         }
         if found.faults.isEmpty { segment.health.mayEndEarly = found.endsEarly }
         if let open = found.openAtEnd, isSealed {
-            log.integrity.knownTransactions = .init(offset: offsets.upperBound, cutCount: cutCount, open: open)
+            log.integrity.knownTransactions = .init(
+                offset: offsets.upperBound, cutCount: cutCount, open: open)
         }
         return true
     }

@@ -14,8 +14,6 @@ public final class SegmentRewrite: @unchecked Sendable {
     public enum Supply: Sendable {
         /// Batches of another copy from the first wanted offset on. A partial one at the end is ignored.
         case batches(BufferSlice)
-        /// An intact copy has no batch below this offset, because compaction has removed them.
-        case gap(upTo: Offset)
         /// No copy has the batches below this offset, and an operator gives them up.
         case loss(upTo: Offset)
     }
@@ -63,8 +61,10 @@ public final class SegmentRewrite: @unchecked Sendable {
     private static let bufferByteCount = 256 << 10
 
     /// - Parameter missing: the offsets to take from other copies, in ascending order.
-    init(_ log: PartitionLog, _ index: Int, missing: [Range<Offset>], _ plan: CleanerPlan, _ outcomes: Outcomes?)
-    {
+    init(
+        _ log: PartitionLog, _ index: Int, missing: [Range<Offset>], _ plan: CleanerPlan,
+        _ outcomes: Outcomes?
+    ) {
         self.plan = plan
         self.missing = missing
         replaced = missing
@@ -109,7 +109,6 @@ public final class SegmentRewrite: @unchecked Sendable {
         let reached: Offset
         switch supply {
         case .batches(let batches): reached = try append(batches, for: wanted)
-        case .gap(let end): reached = end
         case .loss(let end):
             try giveUp(wanted.lowerBound..<min(end, wanted.upperBound))
             reached = end
@@ -136,9 +135,13 @@ public final class SegmentRewrite: @unchecked Sendable {
         {
             let batch = BufferSlice(batches.buffer, start..<start + header.byteCount)
             start += header.byteCount
-            guard (try? RecordBatch.validate(batch.bytes, header: header)) != nil, belongs(header) else { break }
+            guard (try? RecordBatch.validate(batch.bytes, header: header)) != nil, belongs(header) else {
+                break
+            }
             if header.baseOffset >= wanted.upperBound { return wanted.upperBound }
-            guard header.baseOffset >= nextOffset, header.nextOffset <= source.offsets.upperBound else { break }
+            guard header.baseOffset >= nextOffset, header.nextOffset <= source.offsets.upperBound else {
+                break
+            }
             try append(batch, header)
             copiedByteCount += header.byteCount
         }

@@ -18,6 +18,10 @@ public enum StateFileCheck {
             try checkEpochs(epochs, place)
             if let topicID { try restore(topicID, in: place) }
             let path = LogLayout.path(place.path, LogLayout.purgedOffsetFile)
+            // A missing file is no sign of damage, because the offset may have come from the cleaner's.
+            if purged > .zero, try place.fileSystem.attributes(of: path) == nil {
+                try place.write(purgedEndOffset: purged)
+            }
             try place.directory.restore(path, NumberFile.encode(purged.rawValue)) { $0 == .missing }
             guard let newest else { return }
             let intact = try checkSnapshots(upTo: newest, place)

@@ -98,6 +98,8 @@ struct TransactionHistory: Sendable {
     let logStartOffset: Offset
     /// The base offsets of the segment and all earlier ones.
     private let bases: [Offset]
+    /// The segments among them that may end before the next one.
+    private let endingEarly: Set<Offset>
     /// Later snapshots may not match the batches.
     private let snapshotLimit: Offset
     let known: Known?
@@ -106,6 +108,7 @@ struct TransactionHistory: Sendable {
         let leftovers = log.integrity.leftovers
         logStartOffset = min(log.logStartOffset, log.checkpointedLogStartOffset)
         bases = log.segments.all[...index].map(\.baseOffset)
+        endingEarly = Set(log.segments.all[..<index].lazy.filter(\.health.mayEndEarly).map(\.baseOffset))
         snapshotLimit = leftovers.isPartlyCopied ? Offset(-1) : leftovers.doubtfulOffset ?? Offset(.max)
         known = log.integrity.knownTransactions.flatMap { $0.cutCount == log.cutCount ? $0 : nil }
     }
@@ -129,6 +132,7 @@ struct TransactionHistory: Sendable {
             while let (header, position) = try survey.next() {
                 try trace.note(header) { () throws(IOError) in try survey.bytes(of: header, at: position) }
             }
+            try survey.finish { _ in endingEarly.contains(base) }
             if survey.faults.contains(where: { $0.offsets.upperBound > logStartOffset }) { return nil }
             trace.replay(&open)
         }

@@ -19,6 +19,8 @@ public struct AlterPartition: ControllerCommand {
         public var leaderRecoveryState: LeaderRecoveryState
         /// The log end of a crashed replica. If this is set, `inSyncReplicas` is ignored.
         public var report: LogEndReport?
+        /// The in-sync replica that is to lead instead, because the leader's log is damaged.
+        public var successor: Int32?
 
         public init(
             topicID: TopicID, partition: Int32, leaderEpoch: LeaderEpoch, partitionEpoch: Int32,
@@ -157,6 +159,7 @@ public struct AlterPartition: ControllerCommand {
         transition.inSyncReplicas = inSync
         transition.recoveryState = change.leaderRecoveryState
         transition.keepsLeader = true
+        transition.successor = change.successor
         return transition
     }
 

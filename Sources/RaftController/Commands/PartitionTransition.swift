@@ -58,6 +58,8 @@ struct PartitionTransition {
     /// A broker to treat as inactive, although the image still shows it as active.
     var departing: Int32?
     var loss: Loss?
+    /// The replica to which the leader wants to hand over. Ignored if it cannot lead.
+    var successor: Int32?
     /// The log end that a crashed replica has just reported.
     var reported: (replica: Int32, report: LogEndReport)?
     /// The new log directory of one replica.
@@ -214,6 +216,7 @@ struct PartitionTransition {
         if election == .preferred, let first = next.replicas.first, candidates.contains(first) {
             return Choice(leader: first)
         }
+        if let successor, candidates.contains(successor) { return Choice(leader: successor) }
         if candidates.contains(present) { return Choice(leader: present) }
         if let first = candidates.first { return Choice(leader: first) }
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {

@@ -40,6 +40,10 @@ extension BrokerSettings {
     public static let retentionCheckMilliseconds = BrokerSetting<Int64>(
         "log.retention.check.interval.ms", default: 300_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checks for segments that retention can delete")
+    public static let scrubIntervalMilliseconds = BrokerSetting<Int64>(
+        "dmq.scrub.interval.ms", default: 604_800_000, .atLeast(0), .milliseconds, .clusterWide,
+        meaning: "milliseconds between the passes in which a node verifies all its data; 0: only when"
+            + " `dmq cluster scrub` asks for one")
     public static let recoveryPointCheckpointMilliseconds = BrokerSetting<Int>(
         "log.flush.offset.checkpoint.interval.ms", default: 60_000, .atLeast(1), .milliseconds,
         meaning: "milliseconds between checkpoints of the recovery points; after a crash, logs are"
@@ -82,7 +86,8 @@ extension BrokerSettings {
     static let logs = SettingFamily(
         title: "Logs on disk", introduction: "For all log directories of a node.",
         settings: [
-            retentionCheckMilliseconds.descriptor, recoveryPointCheckpointMilliseconds.descriptor,
+            retentionCheckMilliseconds.descriptor, scrubIntervalMilliseconds.descriptor,
+            recoveryPointCheckpointMilliseconds.descriptor,
             startOffsetCheckpointMilliseconds.descriptor, recoveryThreads.descriptor,
             directoryFailureMilliseconds.descriptor, cordonedDirectories.descriptor,
             diskReserveBytes.descriptor, diskTimeoutMilliseconds.descriptor, diskFaultFile.descriptor,

@@ -1,0 +1,147 @@
+internal import ClusterMetadata
+internal import KafkaProtocol
+internal import LogStorage
+internal import NodeLinks
+internal import RecordFormat
+internal import SystemIO
+
+/// Reads the other copies of a partition: its replicas on other brokers, and the bucket.
+struct OtherCopies {
+    enum Source: Hashable, CustomStringConvertible {
+        case replica(Int32)
+        case bucket
+
+        var description: String { if case .replica(let id) = self { "broker \(id)" } else { "the bucket" } }
+    }
+
+    enum Reply {
+        case batches(BufferSlice, purgeMark: Int64)
+        /// The copy does not have the offset. It has records again from `resumeOffset` on, if that is known.
+        case lacking(resumeOffset: Offset?)
+        /// The broker is fenced, or its replica is offline.
+        case down
+        /// Another attempt may succeed.
+        case failed(String)
+    }
+
+    /// What the other replicas say about their logs.
+    struct Survey {
+        /// An in-sync replica that knows of no damage.
+        var intact: (id: Int32, state: ReadReplicaResponse)?
+        /// Whether all replicas have answered.
+        var isComplete = true
+    }
+
+    let partition: TopicPartition
+    let core: LaneCore
+    private let tiering: TieringService?
+
+    private static let timeoutMilliseconds: Int64 = 15_000
+    /// The last version of Fetch that names topics, and one in which followers serve consumers.
+    private static let fetchVersion: Int16 = 12
+
+    init(of partition: TopicPartition, _ broker: BrokerLane) {
+        self.partition = partition
+        core = broker.core
+        tiering = broker.serviceIfRunning(TieringService.self)
+    }
+
+    /// The in-sync replicas come first.
+    private var replicas: [Int32] {
+        guard let image = core.image(of: partition) else { return [] }
+        let inSync = image.inSyncReplicas
+        return (inSync + image.replicas.filter { !inSync.contains($0) }).filter { $0 != core.nodeID }
+    }
+
+    var sources: [Source] {
+        replicas.map { .replica($0) }
+            + (tiering != nil && core.logs[partition]?.isTiered == true ? [.bucket] : [])
+    }
+
+    /// Asks the replicas in turn until one is intact.
+    /// - Parameter offset: a damaged offset, which replicas without ReadReplica are asked for.
+    func survey(at offset: Offset, then: @escaping (Survey) -> Void) {
+        survey(replicas[...], offset, Survey(), then)
+    }
+
+    private func survey(
+        _ ids: ArraySlice<Int32>, _ offset: Offset, _ known: Survey, _ then: @escaping (Survey) -> Void
+    ) {
+        guard let id = ids.first else { return then(known) }
+        ask(id, offset, byteCount: 0) { response in
+            var known = known
+            if response.errorCode != .none {
+                known.isComplete = false
+            } else if !response.isDamaged, core.image(of: partition)?.inSyncReplicas.contains(id) == true {
+                return then(Survey(intact: (id, response)))
+            }
+            survey(ids.dropFirst(), offset, known, then)
+        }
+    }
+
+    /// Reads batches from the one that contains or follows `offset`.
+    func read(_ source: Source, from offset: Offset, then: @escaping (Reply) -> Void) {
+        func reply(_ bytes: [UInt8], _ mark: Int64) -> Reply {
+            bytes.isEmpty
+                ? .lacking(resumeOffset: nil)
+                : .batches(BufferSlice(IOBuffer(copying: bytes)), purgeMark: mark)
+        }
+        guard case .replica(let id) = source else {
+            tiering?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0)) }
+            return
+        }
+        ask(id, offset, byteCount: Int32(ReadReplicaHandler.byteLimit)) { response in
+            switch response.errorCode {
+            case .none: then(reply(response.batches, response.purgeMark))
+            case .corruptMessage, .offsetOutOfRange:
+                then(.lacking(resumeOffset: response.resumeOffset > offset ? response.resumeOffset : nil))
+            case .replicaNotAvailable: then(.down)
+            default: then(.failed(response.errorCode.name))
+            }
+        }
+    }
+
+    private func ask(
+        _ id: Int32, _ offset: Offset, byteCount: Int32, then: @escaping (ReadReplicaResponse) -> Void
+    ) {
+        guard core.metadata.brokers[id]?.isActive == true, let peer = core.peer(id),
+            let topicID = core.logs[partition]?.topicID
+        else { return then(ReadReplicaResponse(errorCode: .replicaNotAvailable)) }
+        let request = ReadReplicaRequest(
+            topicID: topicID, partitionIndex: partition.partition, offset: offset, maxBytes: byteCount)
+        core.peers.ask(request, of: id, at: peer.address, .repairs, milliseconds: Self.timeoutMilliseconds) {
+            switch $0 {
+            case .success(let answer): then(answer.body)
+            case .failure(.unsupportedAPI): fetch(peer, offset, byteCount: max(byteCount, 1), then: then)
+            case .failure: then(ReadReplicaResponse(errorCode: .networkException))
+            }
+        }
+    }
+
+    /// Reads as a consumer from Kafka or an earlier release. Such a broker may have compacted all that is
+    /// committed, and it passes over a lost segment without an error.
+    private func fetch(
+        _ peer: PeerBroker, _ offset: Offset, byteCount: Int32, then: @escaping (ReadReplicaResponse) -> Void
+    ) {
+        let wanted = FetchRequest.FetchPartition(
+            partition: partition.partition, fetchOffset: offset, partitionMaxBytes: byteCount)
+        core.peers.ask(
+            FetchRequest(topics: [.init(topic: partition.topic, partitions: [wanted])]),
+            versions: Self.fetchVersion...Self.fetchVersion, of: peer.id, at: peer.address, .repairs,
+            milliseconds: Self.timeoutMilliseconds
+        ) { result in
+            guard let answer = try? result.get(), let data = answer.body.responses.first?.partitions.first
+            else { return then(ReadReplicaResponse(errorCode: .networkException)) }
+            var response = ReadReplicaResponse(
+                errorCode: data.errorCode, compactedEndOffset: data.highWatermark)
+            let frame = answer.frame
+            let bytes = [UInt8](copying: frame.bytes.extracting(data.records?.range ?? 0..<0))
+            let first = (try? RecordBatchHeader(parsing: bytes.span.bytes))?.baseOffset ?? offset
+            if first > offset, core.logs[partition]?.configuration.cleanupPolicy.contains(.compact) == false {
+                (response.errorCode, response.resumeOffset) = (.corruptMessage, first)
+            }
+            response.batches = bytes
+            then(response)
+        }
+    }
+}

@@ -1,0 +1,188 @@
+internal import Base
+internal import KafkaProtocol
+internal import LogStorage
+internal import RecordFormat
+internal import SystemIO
+internal import Transport
+
+/// Drives one `LogRepair`: runs its rewrites on a worker, and brings them the batches of other copies.
+final class RepairAttempt {
+    struct Outcome {
+        /// Why damage remains.
+        var obstacle: String?
+        var lostRanges: [Range<Offset>] = []
+        var copiedByteCount = 0
+    }
+
+    /// What the copies have answered for one offset so far.
+    private struct Refusals {
+        var reasons: [String] = []
+        /// The first later offset that some copy has.
+        var resumeOffset = Offset(.max)
+        var hasAbsentCopy = false
+        var hasFailure = false
+    }
+
+    private unowned let broker: BrokerLane
+    private let repair: LogRepair
+    private let copies: OtherCopies
+    /// Whether an operator gives up the records that no running replica has.
+    private let givesUp: Bool
+    private let then: (Outcome) -> Void
+    private var sources: [OtherCopies.Source]
+    /// Set while the compacted part is copied from one replica, which must purge nothing meanwhile.
+    private var purgeMark: Int64?
+    private var outcome = Outcome()
+    private var hasNoCopy = false
+    private var waitCount = 0
+
+    private static let waitMilliseconds: Int64 = 50
+    /// A checkpoint that takes longer than this many waits has failed, for example on a full disk.
+    private static let waitLimit = 600
+
+    private var core: LaneCore { copies.core }
+    private var log: PartitionLog { repair.log }
+
+    /// - Parameter then: called once, on the log's lane, unless that ends first.
+    init(_ log: PartitionLog, _ broker: BrokerLane, givesUp: Bool, then: @escaping (Outcome) -> Void) {
+        self.broker = broker
+        self.givesUp = givesUp
+        self.then = then
+        repair = LogRepair(log, in: broker.core.logs)
+        copies = OtherCopies(of: log.partition, broker)
+        sources = copies.sources
+    }
+
+    func start() {
+        // A cancelled compaction still removes its files, whose names the rewrite uses.
+        if core.cleaner?.isBusy(with: log.partition) == true { return wait(for: "compaction", then: start) }
+        guard log.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else { return advance() }
+        let offset = log.firstDamagedOffset ?? log.logStartOffset
+        copies.survey(at: offset) { [self] survey in
+            guard let (id, state) = survey.intact else {
+                // Ranges from replicas that have compacted differently are the last resort.
+                if survey.isComplete || givesUp || offset >= log.compactedEndOffset { return advance() }
+                return finish("no intact in-sync replica of the compacted log answers")
+            }
+            do throws(LogError) {
+                if try repair.copiesCompactedPart(upTo: state.compactedEndOffset) {
+                    (sources, purgeMark) = ([.replica(id)], state.purgeMark)
+                }
+                advance()
+            } catch {
+                finish("\(error)")
+            }
+        }
+    }
+
+    private func wait(for cause: String, then step: @escaping () -> Void) {
+        waitCount += 1
+        guard waitCount < Self.waitLimit else { return finish("the repair has waited too long for \(cause)") }
+        core.lane.schedule(afterMilliseconds: Self.waitMilliseconds, step)
+    }
+
+    private func finish(_ obstacle: String? = nil) {
+        outcome.obstacle = outcome.obstacle ?? obstacle
+        repair.end(obstacle: outcome.obstacle, hasNoCopy: hasNoCopy)
+        then(outcome)
+    }
+
+    private func advance() {
+        do throws(LogError) {
+            switch try repair.nextStep(mayGiveUp: givesUp) {
+            case .done: finish()
+            case .awaitFileWork: wait(for: "the disk", then: advance)
+            case .awaitCheckpoint:
+                if waitCount % 4 == 1 { broker.maintenance?.checkpoint() }
+                wait(for: "a checkpoint", then: advance)
+            case .rewrite(let rewrite):
+                waitCount = 0
+                run(rewrite, { rest in try rewrite.begin { rest($1) } }, then: { [self] in feed(rewrite) })
+            }
+        } catch {
+            finish("\(error)")
+        }
+    }
+
+    // MARK: One segment
+
+    private func run(
+        _ rewrite: SegmentRewrite, _ work: @escaping @Sendable (@escaping ColdReads.Rest) throws -> Void,
+        then: @escaping () -> Void
+    ) {
+        core.coldReads.run(.repairs(in: log.directory.path)) { rest in
+            Result { try work(rest) }
+        } then: { [self] result in
+            guard case .failure(let error) = result else { return then() }
+            if let error = error as? LogError { log.suspect(error) }
+            abandon(rewrite, "\(error)")
+        }
+    }
+
+    private func abandon(_ rewrite: SegmentRewrite, _ obstacle: String) {
+        outcome.obstacle = outcome.obstacle ?? obstacle
+        core.coldReads.run(.repairs(in: log.directory.path)) { _ in
+            rewrite.discard()
+        } then: { [self] in
+            repair.skip(rewrite)
+            // Other segments may still have copies, but a copy of the compacted part must be complete.
+            if purgeMark == nil { advance() } else { finish() }
+        }
+    }
+
+    private func feed(_ rewrite: SegmentRewrite) {
+        if let wanted = rewrite.wanted { return ask(sources[...], for: wanted, rewrite, Refusals()) }
+        repair.commit(rewrite) { [self] failure in
+            if let failure { return abandon(rewrite, failure) }
+            outcome.lostRanges += rewrite.lostRanges
+            outcome.copiedByteCount += rewrite.copiedByteCount
+            advance()
+        }
+    }
+
+    private func ask(
+        _ rest: ArraySlice<OtherCopies.Source>, for wanted: Range<Offset>, _ rewrite: SegmentRewrite,
+        _ earlier: Refusals
+    ) {
+        guard let source = rest.first else { return handleLack(of: wanted, rewrite, earlier) }
+        copies.read(source, from: wanted.lowerBound) { [self] reply in
+            var refusals = earlier
+            func askNext(_ reason: String) {
+                refusals.reasons.append("\(source) \(reason)")
+                ask(rest.dropFirst(), for: wanted, rewrite, refusals)
+            }
+            switch reply {
+            case .batches(let batches, let mark):
+                guard mark == purgeMark ?? mark else {
+                    return abandon(rewrite, "\(source) has compacted its log meanwhile")
+                }
+                run(rewrite, { _ in try rewrite.take(.batches(batches)) }) { [self] in
+                    guard rewrite.wanted != wanted else { return askNext("has other records there") }
+                    sources = [source] + sources.filter { $0 != source }
+                    feed(rewrite)
+                }
+            case .lacking(let resumeOffset):
+                refusals.resumeOffset = min(refusals.resumeOffset, resumeOffset ?? Offset(.max))
+                askNext("lacks it too")
+            case .down:
+                refusals.hasAbsentCopy = true
+                askNext("is down")
+            case .failed(let reason):
+                refusals.hasFailure = true
+                askNext("fails with \(reason)")
+            }
+        }
+    }
+
+    private func handleLack(of wanted: Range<Offset>, _ rewrite: SegmentRewrite, _ refusals: Refusals) {
+        let isCertain = !refusals.hasFailure && purgeMark == nil
+        if givesUp, isCertain {
+            let end = min(refusals.resumeOffset, wanted.upperBound)
+            return run(
+                rewrite, { _ in try rewrite.take(.loss(upTo: end)) }, then: { [self] in feed(rewrite) })
+        }
+        if isCertain, !refusals.hasAbsentCopy { hasNoCopy = true }
+        let reasons = refusals.reasons.isEmpty ? ["the partition has no other replica"] : refusals.reasons
+        abandon(rewrite, "no copy of offset \(wanted.lowerBound): \(reasons.joined(separator: ", "))")
+    }
+}
