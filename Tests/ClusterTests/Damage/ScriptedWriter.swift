@@ -189,7 +189,7 @@ final class ScriptedWriter {
         try cluster.wait("\(request) succeeds") {
             try cluster.servers.filter { $0.node != nil }.contains { server in
                 try site.call(request, version, of: server.id) {
-                    $0.body.errorCodes.allSatisfy { $0 == .none }
+                    (($0.body as? any CodedResponse)?.errorCodes ?? []).allSatisfy { $0 == .none }
                 }
             }
         }
