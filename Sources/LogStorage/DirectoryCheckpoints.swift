@@ -42,6 +42,8 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
 
     /// Lets only one thread at a time write the files.
     private let files: Locked<CheckpointFiles>
+    /// See `CheckpointFiles.wasClosedByDMQ`.
+    let wasClosedByDMQ: Bool
     private typealias Kind = CheckpointFiles.Kind
 
     /// Reads the files, and repairs those that are damaged.
@@ -49,6 +51,7 @@ public final class DirectoryCheckpoints: @unchecked Sendable {
         self.directory = directory
         let files = try CheckpointFiles(directory, lastRun)
         self.files = Locked(files)
+        wasClosedByDMQ = files.wasClosedByDMQ
         state = Locked(
             State(
                 offsets: files.inventory.logs, scrub: files.inventory.scrub, version: files.isBehind ? 1 : 0))

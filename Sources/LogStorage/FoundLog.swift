@@ -56,8 +56,7 @@ extension LogStore {
         do {
             let recorded = found.opened.checkpoints[found.partition].inventory?.topicID
             let metadata: PartitionMetadata?
-            if let recorded, case .open = choosing(found.partition, recorded) {
-                try restore(found, recorded)
+            if let recorded, case .open = choosing(found.partition, recorded), try restore(found, recorded) {
                 metadata = PartitionMetadata(topicID: recorded)
             } else if found.isLost {
                 found.opened.checkpoints.remove(found.partition)
@@ -82,13 +81,18 @@ extension LogStore {
     }
 
     /// Gives a log the directory and the topic ID that its inventory has, durably.
-    private func restore(_ found: FoundLog, _ topicID: TopicID) throws {
+    /// - Returns: false if the directory belongs to another topic, and so was put there by hand.
+    private func restore(_ found: FoundLog, _ topicID: TopicID) throws -> Bool {
         let directory = found.opened.directory
         if found.isLost {
             try directory.fileSystem.createDirectory(found.path)
             try directory.fileSystem.syncDirectory(directory.path)
         }
+        let stored = try? PartitionMetadata.read(ofLog: found.path, directory.fileSystem)?.topicID
+        if stored == topicID { return true }
+        if let stored, zip("\(stored)".utf8, "\(topicID)".utf8).count(where: { $0 != $1 }) > 1 { return false }
         try StateFileCheck.restore(topicID, in: LogPlace(directory: directory, path: found.path))
+        return true
     }
 
     /// Renames a partition directory to `-stray`, so that it is not opened as a log again. Durable on return.

@@ -19,6 +19,8 @@ public struct LogOpening: Sendable {
     var journaledEndOffset = Offset.zero
     /// What the log should have; nil if it is adopted as it is.
     var inventory: LogInventory?
+    /// Whether the checkpointed offsets of an adopted log are complete and up to date.
+    var hasExactOffsets = false
     /// Whether recovery goes on behind damage, because the log can be repaired by range.
     var isRepairable = false
     /// The base offsets of the segments whose damage has stopped an earlier attempt to recover the log.

@@ -21,6 +21,8 @@ struct LogRecovery {
     private(set) var audit: LogAudit
     /// Whether the last segment lacks synced records at its end.
     private var endsInDamage = false
+    /// See `SegmentSurvey.isIndexed`; for the segment that is being scanned.
+    private var isIndexed: (Int64) -> Bool = { _ in false }
 
     init(opening: LogOpening, place: LogPlace, context: ScanContext) {
         self.opening = opening
@@ -287,6 +289,9 @@ struct LogRecovery {
     private mutating func scan(
         _ segment: LogSegment, from start: OffsetPosition?, next: Offset?, _ recoveryPoint: Offset
     ) throws -> Bool {
+        // The old index shows where batches begin behind damage.
+        let mayBeDamaged = opening.isRepairable && start == nil && segment.baseOffset < recoveryPoint
+        isIndexed = mayBeDamaged ? try StoredIndexes(place, segment.baseOffset).isIndexed : { _ in false }
         if start == nil { try resetIndexes(of: segment, recoveryPoint) }
         let file = try segment.reopenForWriting()
         if !opening.wasShutDownCleanly { place.directory.discardCache(of: file, from: start?.position ?? 0) }
@@ -338,7 +343,8 @@ struct LogRecovery {
         of segment: LogSegment, _ file: any File, from start: OffsetPosition, next: Offset?,
         _ buffer: IOBuffer
     ) throws(IOError) -> SegmentScanner {
-        let order = OffsetOrder(from: start.offset, to: next ?? audit.closedEndOffset)
+        var order = OffsetOrder(from: start.offset, to: next ?? audit.inventory.map { _ in syncedEndOffset })
+        order.isOpenEnded = next == nil
         guard opening.doubtedSegments.contains(segment.baseOffset) else {
             return try SegmentScanner(
                 file: file, from: start.position, segmentBaseOffset: segment.baseOffset, order: order,
@@ -358,9 +364,10 @@ struct LogRecovery {
         _ position: Int64, next: Offset?
     ) throws(IOError) -> OffsetPosition? {
         guard opening.isRepairable, TailRecovery.action(for: facts) == .reportDamage else { return nil }
-        let survey = try SegmentSurvey(
+        var survey = try SegmentSurvey(
             PacedReader(file), offsets: segment.baseOffset..<(next ?? syncedEndOffset),
             byteCount: try file.byteCount())
+        (survey.isIndexed, survey.isOpenEnded) = (isIndexed, next == nil)
         guard let found = try survey.findBatch(after: position, from: log.logEndOffset) else { return nil }
         segment.health.faults.append(
             SegmentFault(

@@ -219,7 +219,10 @@ extension LogStore {
             cleanerOffset: known.firstDirtyOffset, wasShutDownCleanly: found.opened.wasShutDownCleanly)
         opening.journaledEndOffset = found.opened.takeJournaledEndOffset(of: found.partition) ?? .zero
         opening.isRepairable = found.partition.isRepairable
-        if opening.isRepairable { opening.inventory = known.inventory }
+        if opening.isRepairable {
+            opening.inventory = known.inventory
+            opening.hasExactOffsets = found.opened.checkpoints.wasClosedByDMQ && known.logStartOffset != nil
+        }
         return try PartitionLog.recoverUnsynced(opening, in: found.opened.directory, context)
     }
 }

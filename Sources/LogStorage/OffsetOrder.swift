@@ -22,6 +22,9 @@ struct OffsetOrder {
     /// batch's position, and the end offset that it would have without the gap.
     private var unconfirmed: (position: Int64, earliestEnd: Offset)?
 
+    /// Whether batches may follow `endOffset`, which is then only known to be the end of a batch.
+    var isOpenEnded = false
+
     init(from offset: Offset, to endOffset: Offset?) {
         expectedOffset = offset
         self.endOffset = endOffset
@@ -41,7 +44,7 @@ struct OffsetOrder {
                 reason: "offset \(header.baseOffset), last offset delta \(header.lastOffsetDelta)")
         }
         let gap = header.baseOffset - expectedOffset
-        if gap > 0, let endOffset, header.nextOffset > endOffset {
+        if gap > 0, let endOffset, header.nextOffset > endOffset, !isOpenEnded || expectedOffset < endOffset {
             return Fault(
                 position: position,
                 reason: "offset \(header.lastOffset) in a segment that ends before \(endOffset)")

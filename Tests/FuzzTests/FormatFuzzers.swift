@@ -54,6 +54,7 @@ let formatFuzzers = [
                 throw FuzzFailure("a marker is read back otherwise")
             }
         }),
+    Fuzzer(name: "inventory", seeds: { [inventorySeed()] }, run: fuzzInventory),
     Fuzzer(
         name: "file-names",
         seeds: {
@@ -264,5 +265,28 @@ private func fuzzNames(_ input: [UInt8]) throws {
         guard let other = LogLayout.parse(directoryName: again), other.suffix == suffix else {
             throw FuzzFailure("\(again) is not parsed")
         }
+    }
+}
+
+/// An inventory of one log with one segment, without its checksum.
+private func inventorySeed() -> [UInt8] {
+    let (number, none, one): ([UInt8], [UInt8], [UInt8]) = ([0, 0, 0, 0, 0, 0, 0, 9], [0, 0, 0, 0], [0, 0, 0, 1])
+    let header: [[UInt8]] = [Array("DMQL".utf8), [0, 1, 0, 0], number, none, none, [0, 0, 0], number]
+    let offsets: [[UInt8]] = [one, one, Array("t".utf8), none, [1], number, [0, 0, 0]]
+    let log: [[UInt8]] = [[1, 1], number, number, number, [0, 0], one, one, number, one]
+    let segment: [[UInt8]] = [number, number, number, [1], number, number, number, [1], number, number, [0, 0]]
+    return [header, offsets, log, segment].flatMap { $0.joined() }
+}
+
+/// Adds the checksum, which would otherwise refuse nearly every input.
+private func fuzzInventory(_ input: [UInt8]) throws {
+    var writer = ByteWriter()
+    writer.write(input)
+    writer.write(CRC32C.checksum(input.span.bytes))
+    guard let inventory = InventoryFile(parsing: writer.bytes) else {
+        throw StateFileError.malformed(path: "fuzz", line: nil, reason: "refused")
+    }
+    guard InventoryFile(parsing: inventory.encoded()) == inventory else {
+        throw FuzzFailure("an inventory is read back otherwise")
     }
 }

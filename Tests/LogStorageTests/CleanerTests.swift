@@ -258,6 +258,9 @@ struct CleanerTests {
         for segment in workload.log.segments.all { segment.releaseFiles() }
         try workload.fixture.fileSystem.remove("\(LogFixture.path)/00000000000000000000.txnindex")
         let log = workload.log
+        // The checksum of the index shows the loss first, but an adopted log has none.
+        #expect(throws: LogError.self) { try log.planCleaning(try #require(try log.cleanability())) }
+        for segment in log.segments.all { segment.health.digests = nil }
         let before = try batches(of: log)
         let plan = try log.planCleaning(try #require(try log.cleanability()))
         let round = CleaningRound(

@@ -41,7 +41,8 @@ struct LogStartWriteTests {
         }
         let before = node.disk.count(.rename)
         for write in writes { try write.write() }
-        #expect(node.disk.count(.rename) == before + 1)
+        // One rename is the inventory's.
+        #expect(node.disk.count(.rename) == before + 2)
         try node.restart(power: true)
         for log in node.manager.all { #expect(log.logStartOffset == Offset(3)) }
         #expect(node.manager.all.count == 5)

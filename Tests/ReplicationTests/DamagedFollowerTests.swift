@@ -1,9 +1,9 @@
 import Base
-import LogStorage
 import RecordFormat
 import SimulationKit
 import Testing
 
+@testable import LogStorage
 @testable import Replication
 
 @Suite("Followers with damaged logs")
@@ -34,15 +34,18 @@ struct DamagedFollowerTests {
         return try #require(fixture.manager.follower(of: ReplicaFixture.partition)).log
     }
 
-    @Test("damaged records are kept while there is no leader, and fetched again once there is one")
+    @Test("a damaged follower keeps its records, and fetches only after an attempt to repair them")
     func repair() throws {
         let fixture = try restarted()
         let log = try follow(PartitionAssignment.noLeader, inSync: [], fixture)
         #expect(log.firstDamagedOffset == Offset(4) && log.logEndOffset == Offset(10))
-        _ = try follow(2, inSync: [2], fixture)
-        #expect(log.firstDamagedOffset == nil)
+        log.place.onSuspicion = {}
+        _ = try follow(2, inSync: [2, 3], fixture)
+        #expect(fixture.manager.takeEffects(now: .zero).fetches.isEmpty)
+        LogRepair(log, in: fixture.manager.logs).end(obstacle: "no copy", hasNoCopy: true)
+        #expect(log.damagedRanges == [Offset(4)..<Offset(5)])
         let fetches = fixture.manager.takeEffects(now: .zero).fetches
-        #expect(fetches.flatMap(\.partitions).map(\.fetchOffset) == [Offset(4)])
+        #expect(fetches.flatMap(\.partitions).map(\.fetchOffset) == [Offset(10)])
     }
 
     @Test("a batch with a damaged leader epoch is not copied from the leader")

@@ -8,6 +8,8 @@ final class IntegrityBoard: Sendable {
     struct State: Sendable {
         /// The damage of each lane's logs, by the lane's index.
         var damage: [Int: [TopicPartition: [IntegrityStatus.Damage]]] = [:]
+        /// The logs that the scrubber's last pass could not read.
+        var unscrubbed: [IntegrityStatus.Damage] = []
         var metadataLog: MetadataLogIntegrity?
         /// The progress of the scrubber, and the counts that no `DamageLedger` has.
         var figures = IntegrityStatus()
@@ -33,6 +35,7 @@ final class IntegrityBoard: Sendable {
         status.recentRepairs.sort { $0.timeMilliseconds < $1.timeMilliseconds }
         status.recentRepairs = status.recentRepairs.suffix(DamageLedger.repairLimit)
         status.damage = state.damage.values.joined().sorted { $0.key.precedes($1.key) }.flatMap(\.value)
+        status.damage += state.unscrubbed
         guard let log = state.metadataLog else { return status }
         status.foundCount += log.foundCount
         status.repairedCount += log.repairedCount

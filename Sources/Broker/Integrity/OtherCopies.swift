@@ -118,8 +118,8 @@ struct OtherCopies {
         }
     }
 
-    /// Reads as a consumer from Kafka or an earlier release. Such a broker may have compacted all that is
-    /// committed, and it passes over a lost segment without an error.
+    /// Reads as a consumer from Kafka or an earlier release. Such a broker does not say what it has purged,
+    /// and it passes over a lost segment without an error.
     private func fetch(
         _ peer: PeerBroker, _ offset: Offset, byteCount: Int32, then: @escaping (ReadReplicaResponse) -> Void
     ) {
@@ -133,7 +133,7 @@ struct OtherCopies {
             guard let answer = try? result.get(), let data = answer.body.responses.first?.partitions.first
             else { return then(ReadReplicaResponse(errorCode: .networkException)) }
             var response = ReadReplicaResponse(
-                errorCode: data.errorCode, compactedEndOffset: data.highWatermark)
+                errorCode: data.errorCode)
             let frame = answer.frame
             let bytes = [UInt8](copying: frame.bytes.extracting(data.records?.range ?? 0..<0))
             let first = (try? RecordBatchHeader(parsing: bytes.span.bytes))?.baseOffset ?? offset

@@ -92,6 +92,7 @@ final class Scrubber: @unchecked Sendable {
         board.state.withLock { state in
             state.passNumber += 1
             state.figures.scrub.isRunning = true
+            state.unscrubbed = []
             state.figures.scrub.verifiedByteCount = 0
             return state.passNumber
         }
@@ -172,6 +173,10 @@ final class Scrubber: @unchecked Sendable {
             core.logger.log(
                 .warn, "log not scrubbed",
                 [LogField("partition", partition), LogField("reason", "\(progress)")])
+            let entry = IntegrityStatus.Damage(
+                partition: partition, offsets: Offset.zero..<Offset.zero, path: "\(partition)",
+                reason: "the scrubber could not verify the log", obstacle: "\(progress)")
+            board.state.withLock { $0.unscrubbed.append(entry) }
             return take(.verified(next: nil, byteCount: 0), of: partition)
         }
         attemptCount = 0

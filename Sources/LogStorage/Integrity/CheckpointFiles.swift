@@ -8,7 +8,7 @@ internal import SystemIO
 /// The inventory is void if Kafka or an earlier release has used the directory since it was written. Any of
 /// these shows that, and the logs are then adopted as they are:
 ///
-/// - The clean shutdown marker is another one, or is gone although the inventory was closed.
+/// - The clean shutdown marker is another one, or is gone and a checkpoint file was rewritten.
 /// - `.dmq_brokerepoch` names a later registration.
 /// - Two checkpoint files are well-formed and have changed. A change of one file is damage.
 struct CheckpointFiles: Sendable {
@@ -58,6 +58,8 @@ struct CheckpointFiles: Sendable {
     private var checksums: [UInt32] = []
     /// Whether a full disk has kept the files from being brought up to date at the start.
     private(set) var isBehind = false
+    /// Whether the logs are adopted from an orderly stop of any release of dmq, whose checkpoints are exact.
+    private(set) var wasClosedByDMQ = false
 
     private var fileSystem: any FileSystem { directory.fileSystem }
     private var inventoryPath: String { LogLayout.path(directory.path, LogLayout.inventory) }
@@ -83,7 +85,7 @@ struct CheckpointFiles: Sendable {
         }
         let stale = Kind.allCases.filter { checksums[$0.rawValue] != stored.checksums[$0.rawValue].after }
         do throws(StateFileError) {
-            if stored.isClosed || !stale.isEmpty { try write(stale) }
+            if !stale.isEmpty { try write(stale) }
         } catch {
             guard case .io(let cause) = error, cause.meansNoRoom else { throw error }
             isBehind = true
@@ -107,14 +109,15 @@ struct CheckpointFiles: Sendable {
     }
 
     private func isCurrent(_ stored: InventoryFile, _ files: [SmallFile], _ lastRun: LastRun) -> Bool {
-        let isOwnStop = lastRun.marker.map { $0.brokerEpoch == stored.markerEpoch } ?? !stored.isClosed
+        let isOwnStop = lastRun.marker.map { $0.brokerEpoch == stored.markerEpoch } ?? true
         guard isOwnStop, lastRun.brokerEpoch ?? -1 <= stored.brokerEpoch,
             stored.checksums.count == files.count
         else { return false }
-        let rewritten = changedKinds(since: stored).filter {
-            (try? OffsetCheckpoint(parsing: files[$0.rawValue].bytes ?? [], path: path($0))) != nil
+        let rewritten = changedKinds(since: stored).filter { kind in
+            guard let bytes = files[kind.rawValue].bytes, !bytes.isEmpty else { return false }
+            return (try? OffsetCheckpoint(parsing: bytes, path: path(kind))) != nil
         }
-        return rewritten.count < 2
+        return rewritten.count < (stored.isClosed && lastRun.marker == nil ? 1 : 2)
     }
 
     /// Takes the offsets from Kafka's files. A malformed one is ignored; the logs are then recovered from
@@ -122,6 +125,7 @@ struct CheckpointFiles: Sendable {
     private mutating func adopt(_ files: [SmallFile], _ lastRun: LastRun, isIntact: Bool) throws {
         inventory.brokerEpoch = lastRun.brokerEpoch ?? -1
         inventory.properties = lastRun.properties
+        wasClosedByDMQ = lastRun.brokerEpoch != nil && lastRun.marker?.brokerEpoch == lastRun.brokerEpoch
         for (kind, file) in zip(Kind.allCases, files) where file != .missing {
             guard let bytes = file.bytes else { throw IOError(.read, path(kind), .inputOutput) }
             do throws(StateFileError) {

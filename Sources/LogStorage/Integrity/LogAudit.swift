@@ -36,8 +36,8 @@ struct LogAudit {
     /// - Parameter files: all files of segments that the directory had before recovery.
     /// - Returns: the base offsets of the new files.
     mutating func restoreSegments(beside bases: [Offset], _ files: [LogFileName]) throws -> [Offset] {
-        guard let inventory else { return [] }
-        let expected = inventory.segments.filter { $0.endOffset > logStartOffset }.map(\.baseOffset)
+        guard inventory != nil || opening.hasExactOffsets else { return [] }
+        let expected = records.values.filter { $0.endOffset > logStartOffset }.map(\.baseOffset)
         let present = Set(bases)
         let absent = expected.filter { !present.contains($0) }
         restored = missingAtStart(before: bases.first, absent, files)
@@ -124,7 +124,7 @@ struct LogAudit {
     private func mayEndEarly(_ record: LogInventory.Segment?, next: Offset?) -> Bool {
         guard let next else { return false }
         guard let inventory else {
-            return opening.configuration.cleanupPolicy.contains(.compact)
+            return opening.configuration.cleanupPolicy.contains(.compact) && !opening.hasExactOffsets
                 || next <= opening.cleanerOffset ?? .zero
         }
         if let record, record.endOffset == next { return record.mayEndEarly }

@@ -59,9 +59,9 @@ extension PartitionLog {
     /// The base offset of a segment that waits for a `SegmentCheck`.
     public var firstSuspectOffset: Offset? { segments.all.first(where: \.health.isSuspect)?.baseOffset }
 
-    /// The offset below which compaction may have made this log differ from other replicas.
+    /// The offset below which compaction may have removed tombstones or markers that other replicas need.
     public var compactedEndOffset: Offset {
-        configuration.cleanupPolicy.contains(.compact) ? max(firstDirtyOffset, purgedEndOffset) : .zero
+        configuration.cleanupPolicy.contains(.compact) ? purgedEndOffset : .zero
     }
 
     /// Asks for a check of the segment whose file has caused `error`, if the error may mean damage.

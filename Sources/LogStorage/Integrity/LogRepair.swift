@@ -6,8 +6,8 @@ internal import SystemIO
 /// The caller runs the rewrites on another thread, and brings the batches of other copies.
 ///
 /// Replicas compact on their own. A range from another replica could bring back a value whose tombstone this
-/// log has purged, or lack the tombstone of a value that it still has. So damage in the compacted part is
-/// repaired by copying all of that part from one replica.
+/// log has purged, or lack the tombstone of a value that it still has. So damage below the purged end offset of
+/// either log is repaired by copying all of that part from one replica.
 public final class LogRepair {
     /// What the caller has to do next.
     public enum Step {
@@ -122,9 +122,8 @@ public final class LogRepair {
     }
 
     private func outcomes(in offsets: Range<Offset>) -> SegmentRewrite.Outcomes? {
-        guard log.integrity.leftovers.doubtfulOffset == nil,
-            let aborted = try? log.abortedTransactions(from: offsets.lowerBound, upTo: offsets.upperBound)
-        else { return nil }
+        guard log.integrity.leftovers.doubtfulOffset == nil else { return nil }
+        let aborted = try? log.abortedTransactions(from: offsets.lowerBound, upTo: offsets.upperBound)
         var open: [ProducerID: Offset] = [:]
         for entry in log.producerEntries { open[entry.producerID] = entry.currentTransactionFirstOffset }
         return SegmentRewrite.Outcomes(aborted: aborted, open: open)
@@ -137,7 +136,12 @@ public final class LogRepair {
         // As after compaction, an old producer snapshot could wait for a marker that the copy lacks.
         if group.baseOffset < copiedEndOffset { group.isRepair = false }
         // The other copy may be less compacted. A crash must forget neither that nor the leftovers.
-        if rewrite.copiedByteCount > 0 { log.cleaning.noteTruncation(to: group.baseOffset) }
+        if rewrite.copiedByteCount > 0 {
+            // Aborted records may be back, whose entries compaction has dropped from later indexes.
+            let compacted = group.nextBaseOffset..<max(log.firstDirtyOffset, group.nextBaseOffset)
+            for segment in log.segments.all where compacted.contains(segment.baseOffset) { segment.suspect() }
+            log.cleaning.noteTruncation(to: group.baseOffset)
+        }
         checkpoints?.update(log.partition) { [log] offsets in
             offsets.firstDirtyOffset = offsets.firstDirtyOffset.map { min($0, log.firstDirtyOffset) }
             offsets.inventory?.leftovers = log.integrity.leftovers

@@ -82,7 +82,8 @@ public final class SegmentCheck: @unchecked Sendable {
         // Readers at the end of the log assume that it is cached.
         reader.uncachedEnd = source.byteCount - (isSealed ? 0 : ReadBudget.tailByteCount)
         var survey = try SegmentSurvey(reader, offsets: offsets, byteCount: source.byteCount)
-        survey.isIndexed = indexes.isIndexed
+        let (isIndexed, known) = (indexes.isIndexed, Set(health.faults.map(\.positions.upperBound)))
+        survey.isIndexed = { known.contains($0) || isIndexed($0) }
         var trace = TransactionTrace(logStartOffset: source.history.logStartOffset)
         while let (header, position) = try survey.next() {
             indexes.compare(header, at: position)

@@ -20,7 +20,8 @@ public final class SegmentRewrite: @unchecked Sendable {
 
     /// How the transactions with records in the segment have ended, as far as the log knows.
     struct Outcomes {
-        let aborted: [AbortedTransaction]
+        /// Nil if a transaction index is damaged too.
+        let aborted: [AbortedTransaction]?
         /// The first offsets of the transactions that are still open.
         let open: [ProducerID: Offset]
     }
@@ -35,7 +36,7 @@ public final class SegmentRewrite: @unchecked Sendable {
     let health: SegmentHealth
     private let source: SegmentSource
     private let throttle: DiskThrottle
-    /// Nil if a transaction index is damaged too.
+    /// Nil if the producer state was derived without the damaged batches.
     private let outcomes: Outcomes?
     /// Whether the old transaction index is right for the new segment, provided that it matches its digest.
     private var mayKeepTransactions: Bool
@@ -241,6 +242,11 @@ public final class SegmentRewrite: @unchecked Sendable {
         mayKeepTransactions = false
         var open = try openTransactions()
         trace.replay(&open)
+        // A transaction that was still open after the segment has its marker in a later one.
+        let later = outcomes == nil ? nil : try source.place.readSnapshot(at: source.offsets.upperBound)
+        for entry in later ?? [] where entry.currentTransactionFirstOffset ?? lost.lowerBound < lost.lowerBound {
+            open[entry.producerID] = nil
+        }
         let ended = open.compactMap { id, transaction in
             isAborted(id, lost).map { (id: id, transaction: transaction, isAbort: $0) }
         }
@@ -266,7 +272,8 @@ public final class SegmentRewrite: @unchecked Sendable {
     private func isAborted(_ id: ProducerID, _ lost: Range<Offset>) -> Bool? {
         guard let outcomes else { return true }
         if let first = outcomes.open[id], first < lost.lowerBound { return nil }
-        let abort = outcomes.aborted.first {
+        guard let aborted = outcomes.aborted else { return true }
+        let abort = aborted.first {
             $0.producerID == id && $0.firstOffset < lost.lowerBound && $0.lastOffset >= lost.lowerBound
         }
         guard let abort else { return false }
