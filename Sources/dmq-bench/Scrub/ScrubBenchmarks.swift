@@ -36,11 +36,7 @@ final class ScrubLatencyBenchmark: ColdBrokerBenchmark, Benchmark {
     var title: String { "broker, \(options.rate) records a second beside a scheduled scrub" }
     let baselineName = "alone"
 
-    var metrics: [Metric] {
-        Self.latency + [
-            Metric("scrubbed", "MB/s", isBetterHigh: true, Metric.backfill.value), .brokerCoreShare,
-        ]
-    }
+    var metrics: [Metric] { Self.latency + [.diskReads, .brokerCoreShare] }
 
     init(_ options: BrokerOptions, _ directory: WorkDirectory) {
         var options = options
@@ -53,13 +49,14 @@ final class ScrubLatencyBenchmark: ColdBrokerBenchmark, Benchmark {
     func runBaseline() throws -> Sample { try measure(scrubs: false) }
 
     private func measure(scrubs: Bool) throws -> Sample {
+        // A pass keeps its pace until a restart, after which it continues at that of the default interval.
+        if scrubs { try ScrubbedNode(port: try coldServer().server.port).beginScheduledPass() }
         let loaded = try coldServer()
-        let node = try ScrubbedNode(port: loaded.server.port)
-        if scrubs { try node.beginScheduledPass() }
+        let (node, child) = (try ScrubbedNode(port: loaded.server.port), loaded.server.child)
         let sample = try BlockingTraffic.run(try liveTraffic(loaded)) { traffic in
-            let before = try node.ask(.describe).verifiedBytes
-            var sample = try traffic.measure(.child(loaded.server.child))
-            sample.backfillByteCount = UInt64(max(try node.ask(.describe).verifiedBytes - before, 0))
+            let before = dmq_child_disk_reads(child)
+            var sample = try traffic.measure(.child(child))
+            if before >= 0 { sample.diskReadByteCount = UInt64(max(dmq_child_disk_reads(child) - before, 0)) }
             return sample
         }
         // An unfinished pass would continue in the next run.
