@@ -1,16 +1,16 @@
 internal import Base
-package import ClusterRules
-package import KafkaProtocol
+public import ClusterRules
+public import KafkaProtocol
 internal import RecordFormat
-package import TextFormats
+public import TextFormats
 
 /// What the nodes of a cluster have answered to a Scrub request, for REST and the command line.
-package struct ScrubStatus: Sendable {
-    package let nodes: [ScrubResponse.Node]
+public struct ScrubStatus: Sendable {
+    public let nodes: [ScrubResponse.Node]
     /// Why nodes have no status or were not scrubbed, by their IDs.
-    package var failures: [Int32: String] = [:]
+    public var failures: [Int32: String] = [:]
 
-    package init(_ nodes: [ScrubResponse.Node]) {
+    public init(_ nodes: [ScrubResponse.Node]) {
         self.nodes = nodes
         for node in nodes { failures[node.nodeID] = Self.failure(node.errorCode) }
     }
@@ -26,12 +26,12 @@ package struct ScrubStatus: Sendable {
     }
 
     /// Whether every node has answered, and none knows of damage.
-    package var isIntact: Bool { failures.isEmpty && nodes.allSatisfy(\.damage.isEmpty) }
+    public var isIntact: Bool { failures.isEmpty && nodes.allSatisfy(\.damage.isEmpty) }
 
     /// The facts of the nodes that have answered.
-    package var reports: [NodeIntegrity] { nodes.filter { $0.errorCode == .none }.map(\.report) }
+    public var reports: [NodeIntegrity] { nodes.filter { $0.errorCode == .none }.map(\.report) }
 
-    package func write(_ json: inout JSONText) {
+    public func write(_ json: inout JSONText) {
         json.field("isIntact", isIntact)
         json.array("nodes") { json in for node in nodes { json.object { write(node, &$0) } } }
     }
@@ -73,7 +73,7 @@ package struct ScrubStatus: Sendable {
 
 extension ScrubResponse.Node {
     /// The time that has passed on the node's own clock; nil for -1.
-    package func age(of milliseconds: Int64) -> Duration? {
+    public func age(of milliseconds: Int64) -> Duration? {
         milliseconds < 0
             ? nil : .milliseconds(max(currentTimeMilliseconds.subtractingSaturated(milliseconds), 0))
     }

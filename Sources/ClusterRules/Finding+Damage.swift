@@ -48,7 +48,8 @@ extension Finding {
         case .records:
             (
                 "cannot repair damaged records of \(places)",
-                "start the replicas that are down; if no intact copy is left, run dmq cluster scrub --give-up "
+                "start the replicas that are down; if no intact copy is left, "
+                    + "run dmq cluster scrub --give-up "
                     + (example.map { "\($0.topic):\($0.partition)" } ?? "TOPIC:PARTITION")
             )
         case .metadata:

@@ -90,7 +90,9 @@ extension LogStore {
         }
         let stored = try? PartitionMetadata.read(ofLog: found.path, directory.fileSystem)?.topicID
         if stored == topicID { return true }
-        if let stored, zip("\(stored)".utf8, "\(topicID)".utf8).count(where: { $0 != $1 }) > 1 { return false }
+        if let stored, zip("\(stored)".utf8, "\(topicID)".utf8).count(where: { $0 != $1 }) > 1 {
+            return false
+        }
         try StateFileCheck.restore(topicID, in: LogPlace(directory: directory, path: found.path))
         return true
     }

@@ -270,11 +270,15 @@ private func fuzzNames(_ input: [UInt8]) throws {
 
 /// An inventory of one log with one segment, without its checksum.
 private func inventorySeed() -> [UInt8] {
-    let (number, none, one): ([UInt8], [UInt8], [UInt8]) = ([0, 0, 0, 0, 0, 0, 0, 9], [0, 0, 0, 0], [0, 0, 0, 1])
+    let (number, none, one): ([UInt8], [UInt8], [UInt8]) = (
+        [0, 0, 0, 0, 0, 0, 0, 9], [0, 0, 0, 0], [0, 0, 0, 1]
+    )
     let header: [[UInt8]] = [Array("DMQL".utf8), [0, 1, 0, 0], number, none, none, [0, 0, 0], number]
     let offsets: [[UInt8]] = [one, one, Array("t".utf8), none, [1], number, [0, 0, 0]]
     let log: [[UInt8]] = [[1, 1], number, number, number, [0, 0], one, one, number, one]
-    let segment: [[UInt8]] = [number, number, number, [1], number, number, number, [1], number, number, [0, 0]]
+    let segment: [[UInt8]] = [
+        number, number, number, [1], number, number, number, [1], number, number, [0, 0],
+    ]
     return [header, offsets, log, segment].flatMap { $0.joined() }
 }
 

@@ -53,7 +53,8 @@ private let filesWithPackageMembers = [
     // Their functions must not replace the standard library's in programs that use the client.
     "SharedSort.swift", "ByteComparison.swift",
     // Only the commands use these members, which would otherwise join the client's public interface for good.
-    "FetchedRecords.swift", "UncertainOutcomes.swift", "Admin+Mirrors.swift", "Admin+Transactions.swift",
+    "FetchedRecords.swift", "UncertainOutcomes.swift", "Admin+Mirrors.swift", "Admin+Scrub.swift",
+    "Admin+UnreadableSettings.swift", "Admin+Transactions.swift",
     "ClientError.swift", "ClientProperties.swift",
 ]
 

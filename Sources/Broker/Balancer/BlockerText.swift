@@ -100,9 +100,8 @@ extension BlockerText {
     private static func words(_ blocker: Blocker, restoresReplicas: Bool) -> (Cause, String, String) {
         let partitions = subject(blocker.partitionCount, blocker.example)
         let held = "\(partitions) cannot move"
-        func future(_ remaining: Int64) -> String {
-            restoresReplicas
-                ? "; in \(text(milliseconds: remaining)) its replicas are restored elsewhere" : ""
+        func future(_ time: Int64) -> String {
+            restoresReplicas ? "; in \(text(milliseconds: time)) its replicas are restored elsewhere" : ""
         }
         switch blocker.cause {
         case .failedDirectory(let id, let remaining):

@@ -10,7 +10,6 @@ final class IntegrityBoard: Sendable {
         var damage: [Int: [TopicPartition: [IntegrityStatus.Damage]]] = [:]
         /// The logs that the scrubber's last pass could not read.
         var unscrubbed: [IntegrityStatus.Damage] = []
-        var metadataLog: MetadataLogIntegrity?
         /// The progress of the scrubber, and the counts that no `DamageLedger` has.
         var figures = IntegrityStatus()
         /// Identifies the scrubber's pass. The steps of an earlier pass end when it changes.
@@ -19,8 +18,12 @@ final class IntegrityBoard: Sendable {
 
     let state = Locked(State())
     private let store: LogStore
+    private let metadataLog: Locked<MetadataLogIntegrity?>
 
-    init(_ store: LogStore) { self.store = store }
+    init(_ broker: BrokerLane) {
+        store = broker.core.logs.store
+        metadataLog = broker.controller.metadataLogIntegrity
+    }
 
     var status: IntegrityStatus {
         let state = state.withLock { $0 }
@@ -36,7 +39,7 @@ final class IntegrityBoard: Sendable {
         status.recentRepairs = status.recentRepairs.suffix(DamageLedger.repairLimit)
         status.damage = state.damage.values.joined().sorted { $0.key.precedes($1.key) }.flatMap(\.value)
         status.damage += state.unscrubbed
-        guard let log = state.metadataLog else { return status }
+        guard let log = metadataLog.withLock({ $0 }) else { return status }
         status.foundCount += log.foundCount
         status.repairedCount += log.repairedCount
         if let reason = log.damage {

@@ -52,7 +52,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
         core = broker.core
         random = SeededGenerator(seed: UInt64(truncatingIfNeeded: core.nodeID))
         let isFirst = broker.index == 0
-        board = isFirst ? IntegrityBoard(core.logs.store) : broker.siblings.first.service(Self.self).board
+        board = isFirst ? IntegrityBoard(broker) : broker.siblings.first.service(Self.self).board
         scrubber = isFirst ? Scrubber(broker, board) : nil
         core.logs.onSuspicion = { [weak self] in self?.attend(to: $0, isNews: true) }
     }

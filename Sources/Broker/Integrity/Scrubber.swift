@@ -227,7 +227,7 @@ final class Scrubber: @unchecked Sendable {
             }
         } then: { [self] in
             broker.controller.host?.verifyMetadataLog { [self] integrity in
-                board.state.withLock { $0.metadataLog = integrity }
+                broker.controller.metadataLogIntegrity.withLock { $0 = integrity }
                 if isCurrent(pass) { verifyBucket(pass) }
             }
         }

@@ -75,9 +75,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
         case .snapshot:
             broker.controller.host?.maintain()
             let integrity = broker.controller.host?.controller.metadataLogIntegrity
-            broker.serviceIfRunning(IntegrityService.self)?.board.state.withLock {
-                $0.metadataLog = integrity
-            }
+            broker.controller.metadataLogIntegrity.withLock { $0 = integrity }
         case .retry:
             broker.retryReplicas()
             if core.logs.store.lacksRoom { maintain() }

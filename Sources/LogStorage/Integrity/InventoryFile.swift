@@ -18,6 +18,7 @@
 //                time and transaction index; optional largest timestamp and its offset (8 each); may end
 //                early (1); damaged (1)
 
+internal import Base
 public import RecordFormat
 
 /// The content of a log directory's inventory.

@@ -244,7 +244,8 @@ public final class SegmentRewrite: @unchecked Sendable {
         trace.replay(&open)
         // A transaction that was still open after the segment has its marker in a later one.
         let later = outcomes == nil ? nil : try source.place.readSnapshot(at: source.offsets.upperBound)
-        for entry in later ?? [] where entry.currentTransactionFirstOffset ?? lost.lowerBound < lost.lowerBound {
+        for entry in later ?? []
+        where entry.currentTransactionFirstOffset ?? lost.lowerBound < lost.lowerBound {
             open[entry.producerID] = nil
         }
         let ended = open.compactMap { id, transaction in

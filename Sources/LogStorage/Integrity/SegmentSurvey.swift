@@ -92,15 +92,16 @@ struct SegmentSurvey {
     /// The value of a record may itself look like a batch. So a find counts only if the damaged batch's length
     /// points to it, or if valid batches lead from it to an entry of the offset index or to the segment's end.
     func findBatch(after damaged: Int64, from offset: Offset) throws(IOError) -> OffsetPosition? {
-        let count = try reader.read(into: reader.buffer, 0..<RecordBatchHeader.byteCount, at: damaged)
-        let length = (try? RecordBatchHeader(parsing: reader.buffer.bytes(0..<count)))?.byteCount ?? 0
+        let buffer = reader.buffer
+        let count = try reader.read(into: buffer, 0..<RecordBatchHeader.byteCount, at: damaged)
+        let length = (try? RecordBatchHeader(parsing: buffer.bytes(0..<count)))?.byteCount ?? 0
         var start = damaged + 1
         while let candidate = try findHeader(from: start, offset: offset) {
             var trial = try scanner(from: candidate.position, offset: candidate.offset)
             while case .batch(let header, let position) = try trial.next() {
                 if isIndexed(position) || trial.position == byteCount
                     || position == damaged + Int64(length) || header.nextOffset == offsets.upperBound
-|| header.baseOffset == offsets.upperBound
+                    || header.baseOffset == offsets.upperBound
                 {
                     return candidate
                 }
@@ -120,7 +121,8 @@ struct SegmentSurvey {
             for index in 0...(count - size)
             where buffer.byte(at: index + RecordBatchHeader.magicPosition) == RecordBatchHeader.currentMagic {
                 guard let header = try? RecordBatchHeader(parsing: buffer.bytes(index..<count)),
-                    header.baseOffset >= offset, header.baseOffset < offsets.upperBound + (isOpenEnded ? 1 : 0),
+                    header.baseOffset >= offset,
+                    header.baseOffset < offsets.upperBound + (isOpenEnded ? 1 : 0),
                     Int64(header.byteCount) <= byteCount - start - Int64(index)
                 else { continue }
                 return OffsetPosition(offset: header.baseOffset, position: start + Int64(index))

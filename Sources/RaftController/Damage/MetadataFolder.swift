@@ -10,6 +10,7 @@
 //   .dmq_quorumstate  a copy of quorum-state: epoch, leader, vote, the two halves of the vote's directory ID
 //   .dmq_repair       offset and epoch that the log may have reached before it was damaged
 
+internal import Base
 internal import LogStorage
 internal import RaftConsensus
 internal import RecordFormat

@@ -64,7 +64,7 @@ enum BrokerCommand {
             CommandDescription(
                 name: "backfill", summary: "Latency with and without a consumer that reads from the disk."),
             CommandDescription(
-                name: "scrub", summary: "CPU time of a scrub, latency beside one, and the bytes of a repair."),
+                name: "scrub", summary: "CPU time of a scrub, latency beside one, bytes of a repair."),
             CommandDescription(
                 name: "tiering", summary: "Tiered storage beside plain transfers to and from the same store.",
                 notes: ["The store is a folder, unless --set gives dmq.remote.storage.url."]),

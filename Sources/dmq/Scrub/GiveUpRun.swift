@@ -1,4 +1,5 @@
 internal import AdminHTTP
+import Base
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit

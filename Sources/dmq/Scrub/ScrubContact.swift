@@ -1,4 +1,5 @@
 internal import AdminHTTP
+import Base
 internal import ClusterTools
 import DMQClient
 internal import KafkaProtocol
