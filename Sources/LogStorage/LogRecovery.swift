@@ -126,6 +126,7 @@ struct LogRecovery {
                 extent: extent(of: bases[index], next: next, recoveryPoint),
                 indexes: try indexState(of: segment))
             let special = try audit.assess(segment, next: next)
+            if try audit.isOlderVersion(segment, next: next) { log.leftovers.isPartlyCopied = true }
             if special == nil, facts.indexes == .missingOrDamaged { audit.noteMissingIndex(of: segment) }
             segment.distrustOffsets()
             guard let action = special ?? SegmentRecovery.action(for: facts) else {

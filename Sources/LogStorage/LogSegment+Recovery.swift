@@ -91,6 +91,12 @@ extension LogSegment {
         let times = try TimeIndex.openForAppend(
             at: .log(place, .timeIndex, baseOffset), baseOffset: baseOffset,
             maximumByteCount: configuration.segmentIndexByteCount, place.fileSystem)
+        // A time index that has lost entries would hide the largest timestamp before the scan's start.
+        if let digests = health.digests,
+            !offsets.begins(with: digests.offsets) || !times.begins(with: digests.times)
+        {
+            return nil
+        }
         let offsetCount = soundPrefix(of: offsets, below: recoveryPoint)
         guard let start = try scanStart(offsetCount == 0 ? nil : offsets.entry(offsetCount - 1)) else {
             return nil

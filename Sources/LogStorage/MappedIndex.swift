@@ -215,7 +215,7 @@ struct MappedIndex {
             return true
         } catch {
             refusal = error
-            if !error.errno.meansNoSpace, !error.meansNoHandle { failure = error }
+            if !error.errno.meansNoSpace, !error.meansNoHandle, !error.meansUnreadable { failure = error }
             return false
         }
     }
@@ -268,7 +268,7 @@ struct MappedIndex {
     }
 
     /// Whether the entries can be read. False if `seal` could not map the file again because the process had
-    /// reached its limit of memory mappings.
+    /// reached its limit of memory mappings, or because the disk cannot read the file.
     var isReadable: Bool { entryCount == 0 || region != nil }
 
     /// Trims the file to its entries, syncs it and maps it read-only. Nothing changes if no descriptor is
@@ -287,7 +287,7 @@ struct MappedIndex {
             isSealed = true
             do throws(IOError) {
                 try mapEntries(of: file, Int64(byteCount), .read)
-            } catch  where error.lacksMapping {}
+            } catch  where error.lacksMapping || error.meansUnreadable {}
         } catch {
             if region == nil { entryCount = 0 }
             failure = error
