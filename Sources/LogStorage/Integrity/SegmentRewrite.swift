@@ -254,7 +254,8 @@ public final class SegmentRewrite: @unchecked Sendable {
                 producerEpoch: end.transaction.producerEpoch)
             let type: ControlRecordType = end.isAbort ? .abort : .commit
             let (key, value): ([UInt8], [UInt8]) = ([0, 0, 0, UInt8(type.rawValue)], [0, 0, 0, 0, 0, 0])
-            let timestamp = output?.writer.largestTimestamp?.timestamp ?? plan.now
+            // With the present time, the marker would answer every search for a later record's time.
+            let timestamp = output?.writer.largestTimestamp?.timestamp ?? Timestamp.none
             builder.append(timestamp: timestamp, key: key.span.bytes, value: value.span.bytes)
             try append(builder)
             offset = nextOffset
