@@ -39,7 +39,7 @@ final class DamageSimulation {
         let faults = Self.otherFaults.filter { _ in hasOtherFaults && random.chance(1, in: 5) }
         simulation = try ClusterSimulation(seed: seed, faults: faults)
         simulation.planner.levels = .defaults
-        simulation.hasFewClients = random.chance(1, in: 2)
+        simulation.hasFewClients = random.chance(3, in: 4)
         simulation.settingChanges = [
             "log.segment.bytes": "6000", "log.index.interval.bytes": "600",
             "log.flush.offset.checkpoint.interval.ms": "150",

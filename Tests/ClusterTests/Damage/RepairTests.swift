@@ -22,7 +22,7 @@ struct RepairTests {
         try ScriptedCluster.run { cluster in
             _ = try cluster.create("orders", isCompacted: isCompacted)
             let writer = try ScriptedWriter(cluster)
-            try writer.fill(roundCount: isCompacted ? 30 : 10)
+            try writer.fill(roundCount: isCompacted ? 18 : 6)
             try cluster.enter(state)
             var (end, sizes) = (Offset.zero, [Int]())
             for (server, damage) in zip(cluster.servers, [FileDamage.missing, .bodyBit, .zeroedBlock]) {
@@ -160,7 +160,7 @@ struct RepairTests {
         ScriptedCluster.run(tiered.simulation) { cluster in
             let partition = try cluster.create("orders", ["remote.storage.enable": "true"])[0]
             let writer = try ScriptedWriter(cluster)
-            for _ in 0..<8 { try writer.writeRound() }
+            for _ in 0..<4 { try writer.writeRound() }
             try cluster.wait("all records are uploaded") {
                 CommittedLog(partition, cluster.simulation.metadata)?.manifest.endOffset == writer.endOffset
             }

@@ -22,7 +22,7 @@ final class ScriptedCluster {
     var problems: [String] = []
     private var images: [Int32: [DiskImage]] = [:]
 
-    static let segmentByteCount = 1400
+    static let segmentByteCount = 800
     var servers: [SimulatedServer] { simulation.servers }
 
     private init(_ simulation: ClusterSimulation) throws {

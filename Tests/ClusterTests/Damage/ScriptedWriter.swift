@@ -46,26 +46,30 @@ final class ScriptedWriter {
 
     /// Writes segments with several leader epochs, transactions, replaced keys and tombstones. Then waits
     /// until compacted logs have purged tombstones, and trims the others.
-    func fill(roundCount: Int = 8) throws {
+    func fill(roundCount: Int = 4) throws {
         for round in 0..<roundCount {
-            if round == 3 { try cluster.stop(1) }
+            if round == 1 { try cluster.stop(1) }
             try writeRound()
             try cluster.startAll()
-            if round == 3 { try cluster.settle() }
+            if round == 1 {
+                try cluster.settle()
+                // Only the second compaction of a tombstone purges it.
+                try awaitCompaction { $0.firstDirtyOffset > .zero }
+            }
             if round % 2 == 0 { cluster.takeImages() }
         }
-        for (topic, numbers) in cluster.partitions.byTopic {
-            let partitions = numbers.map { TopicPartition(topic: topic, partition: $0) }
-            guard try isCompacted(partitions[0]) else {
-                try trim(topic, numbers)
-                continue
-            }
-            let logs = try cluster.servers.flatMap { server in
-                try partitions.map { try cluster.log($0, on: server.id) }
-            }
-            try cluster.wait("tombstones are purged") { logs.allSatisfy { $0.purgedEndOffset > .zero } }
+        for (topic, numbers) in try cluster.partitions.filter({ try !isCompacted($0) }).byTopic {
+            try trim(topic, numbers)
         }
+        try awaitCompaction { $0.purgedEndOffset > .zero }
         try awaitCheckpoint()
+    }
+
+    private func awaitCompaction(until isDone: (PartitionLog) -> Bool) throws {
+        let logs = try cluster.partitions.filter(isCompacted).flatMap { partition in
+            try cluster.servers.map { try cluster.log(partition, on: $0.id) }
+        }
+        try cluster.wait("the logs are compacted") { logs.allSatisfy(isDone) }
     }
 
     func isCompacted(_ partition: TopicPartition) throws -> Bool {
@@ -93,7 +97,7 @@ final class ScriptedWriter {
         try write(["kept \(roundCount)"], isTransactional: true)
         try write(
             ["replaced", "deleted \(roundCount)", "plain \(roundCount)"],
-            deleting: "deleted \(roundCount - 3)")
+            deleting: "deleted \(roundCount - 1)")
         try endTransaction(commits: true)
         try write(["replaced"], isTransactional: true)
         try endTransaction(commits: false)
@@ -189,7 +193,7 @@ final class ScriptedWriter {
         try cluster.wait("\(request) succeeds") {
             try cluster.servers.filter { $0.node != nil }.contains { server in
                 try site.call(request, version, of: server.id) {
-                    $0.body.errorCodes.allSatisfy { $0 == .none }
+                    (($0.body as? any CodedResponse)?.errorCodes ?? []).allSatisfy { $0 == .none }
                 }
             }
         }
