@@ -76,6 +76,17 @@ struct EveryFileDamageTests {
         return writer
     }
 
+    /// An unreadable journal may have the only copy of records, so only an operator may remove it.
+    private func removeAfterRefusal(_ journals: [DamagedFile], on id: Int32, _ cluster: ScriptedCluster) {
+        let server = cluster.simulation.machine(id)
+        #expect(throws: (any Error).self) { _ = try SimulatedNode(server, cluster.simulation) }
+        server.disk.crash(&cluster.simulation.random)
+        for journal in journals {
+            #expect(server.disk.isUnreadable(journal.file.path))
+            server.disk.erase(journal.file.path)
+        }
+    }
+
     @Test("a log directory has exactly the kinds of files that are damaged here")
     func kinds() throws {
         try ScriptedCluster.run { cluster in
@@ -130,6 +141,8 @@ struct EveryFileDamageTests {
             let first = Int32(1 + (cluster.simulation.seed + cluster.simulation.seed / 10) % 2)
             try reader.read(cluster.partitions, on: first)
             try cluster.repair()
+            // The older version of a compacted segment may only need another compaction.
+            if damaged.contains(where: \.remains) { cluster.simulation.run(milliseconds: 1000) }
             cluster.problems += damaged.filter(\.remains).map { "not repaired: \($0.label)" }
             try reader.expectWhole()
             try writer.repeatLastBatch()
@@ -161,6 +174,9 @@ struct EveryFileDamageTests {
                     if damaged.count < nodes.count { cluster.problems.append("no \(kind) to damage") }
                     for partition in cluster.partitions {
                         reader.labels[partition] = "\(damaged.map(\.label))"
+                    }
+                    if (kind, state, damage) == (.journal, .crashed, .readError) {
+                        removeAfterRefusal(damaged, on: nodes[0], cluster)
                     }
                     try cluster.startAll()
                     for id in nodes { try reader.read(cluster.partitions, on: id) }

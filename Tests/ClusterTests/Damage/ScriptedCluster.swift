@@ -143,7 +143,14 @@ final class ScriptedCluster {
         switch state {
         case .running: simulation.run(milliseconds: 100)
         case .stopped: for id: Int32 in [2, 3, 1] { try stop(id) }
-        case .crashed: for server in servers { simulation.crash(server, losesPower: true) }
+        case .crashed:
+            for server in servers {
+                // The snapshots of rolls are not synced, and the crash would leave nothing to damage.
+                for file in files(on: server.id) where file.kind == .producerSnapshot {
+                    server.disk.overwrite(file.path, with: server.disk.writtenBytes(file.path) ?? [])
+                }
+                simulation.crash(server, losesPower: true)
+            }
         }
     }
 
