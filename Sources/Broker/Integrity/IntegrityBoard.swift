@@ -8,7 +8,8 @@ final class IntegrityBoard: Sendable {
     struct State: Sendable {
         /// The damage of each lane's logs, by the lane's index.
         var damage: [Int: [TopicPartition: [IntegrityStatus.Damage]]] = [:]
-        var metadataLog: MetadataLogIntegrity?
+        /// The logs that the scrubber's last pass could not read.
+        var unscrubbed: [IntegrityStatus.Damage] = []
         /// The progress of the scrubber, and the counts that no `DamageLedger` has.
         var figures = IntegrityStatus()
         /// Identifies the scrubber's pass. The steps of an earlier pass end when it changes.
@@ -17,8 +18,12 @@ final class IntegrityBoard: Sendable {
 
     let state = Locked(State())
     private let store: LogStore
+    private let metadataLog: Locked<MetadataLogIntegrity?>
 
-    init(_ store: LogStore) { self.store = store }
+    init(_ broker: BrokerLane) {
+        store = broker.core.logs.store
+        metadataLog = broker.controller.metadataLogIntegrity
+    }
 
     var status: IntegrityStatus {
         let state = state.withLock { $0 }
@@ -33,7 +38,8 @@ final class IntegrityBoard: Sendable {
         status.recentRepairs.sort { $0.timeMilliseconds < $1.timeMilliseconds }
         status.recentRepairs = status.recentRepairs.suffix(DamageLedger.repairLimit)
         status.damage = state.damage.values.joined().sorted { $0.key.precedes($1.key) }.flatMap(\.value)
-        guard let log = state.metadataLog else { return status }
+        status.damage += state.unscrubbed
+        guard let log = metadataLog.withLock({ $0 }) else { return status }
         status.foundCount += log.foundCount
         status.repairedCount += log.repairedCount
         if let reason = log.damage {
