@@ -121,6 +121,16 @@ struct LogAudit {
         return .rebuild
     }
 
+    /// Whether the segment's file looks like a version from before a compaction: it has grown, although its
+    /// indexes are the recorded ones. Its batches are valid, but may have values whose tombstones are gone.
+    func isOlderVersion(_ segment: LogSegment, next: Offset?) throws(IOError) -> Bool {
+        guard let record = records[segment.baseOffset], record.endOffset == next, !record.isDamaged,
+            segment.byteCount > record.byteCount, record.endOffset <= opening.cleanerOffset ?? .zero,
+            opening.configuration.cleanupPolicy.contains(.compact)
+        else { return false }
+        return try StoredIndexes(place, segment.baseOffset).digests == record.digests
+    }
+
     private func mayEndEarly(_ record: LogInventory.Segment?, next: Offset?) -> Bool {
         guard let next else { return false }
         guard let inventory else {

@@ -35,6 +35,8 @@ public final class LogRepair {
         self.log = log
         checkpoints = logs.checkpoints(of: log)
         log.cancelCleaning()
+        // Any segment may have records again that compaction had removed.
+        if log.integrity.leftovers.isPartlyCopied { log.cleaning.noteTruncation(to: .zero) }
         log.integrity.isRepairing = true
         log.pendingStepCount += 1
     }
