@@ -41,7 +41,7 @@ final class DamageSimulation {
         simulation.planner.levels = .defaults
         simulation.hasFewClients = random.chance(3, in: 4)
         simulation.settingChanges = [
-            "log.segment.bytes": "6000", "log.index.interval.bytes": "600",
+            "log.segment.bytes": "4000", "log.index.interval.bytes": "600",
             "log.flush.offset.checkpoint.interval.ms": "150",
         ]
         self.random = random
@@ -55,15 +55,15 @@ final class DamageSimulation {
     }
 
     private func step() {
-        if random.chance(1, in: 4) { checkCopies() }
+        if random.chance(1, in: 12) { checkCopies() }
         for server in servers where !server.isIntact { watchRepair(of: server) }
         if simulation.isCalm, servers.allSatisfy(\.isIntact) { return }
-        simulation.schedule(after: planner.draw(milliseconds: 100)) { [self] in step() }
+        simulation.schedule(after: planner.draw(milliseconds: 40)) { [self] in step() }
         guard !simulation.isCalm, let server = servers.randomElement(using: &random),
             let node = settledNode(of: server), !planner.hasBadDisk
         else { return }
         if images[server.id] == nil { return takeImage(of: server) }
-        switch random.next() % 12 {
+        switch random.next() % 36 {
         case 0: takeImage(of: server)
         case 1: rollBack(server)
         case 2: damageAnyFile(of: server)
@@ -135,7 +135,7 @@ final class DamageSimulation {
             let file = StoredFile.all(on: server.disk, prefix: log.path + "/")
                 .first(where: { $0.kind == kind && $0.baseOffset == base })
         else { return }
-        if random.chance(1, in: 6) {
+        if random.chance(1, in: 10) {
             restart(server) { [unowned self, unowned server] in damage(file, of: server) }
         } else {
             guard node.memoryPressure.evict(file.path, of: server.disk) else { return }
@@ -178,7 +178,7 @@ final class DamageSimulation {
         guard let node = settledNode(of: server), let status = node.integrity?.status else { return }
         guard scrubbing[server.id] === node else {
             // Until then it is left to readers and the scrubber's own schedule to find the damage.
-            guard simulation.isCalm || random.chance(1, in: 8) else { return }
+            guard simulation.isCalm || random.chance(1, in: 16) else { return }
             scrubbing[server.id] = node
             return node.scrubNow()
         }
@@ -209,7 +209,9 @@ final class DamageSimulation {
                 guard file.kind == .log || file.path.hasSuffix(".log.swap"), let partition = file.partition
                 else { continue }
                 let index = Int(partition.partition)
-                for header in file.batches(on: server.disk).headers {
+                // Records below the log start only wait for their deletion.
+                let start = server.node?.log(of: partition)?.logStartOffset ?? .zero
+                for header in file.batches(on: server.disk).headers where header.nextOffset > start {
                     let offsets = Int(header.baseOffset.rawValue)..<Int(header.nextOffset.rawValue)
                     for offset in offsets.clamped(to: missing[index].indices)
                     where missing[index][offset] == simulation.identity(of: header) {
