@@ -28,6 +28,8 @@ struct OtherCopies {
     struct Survey {
         /// An in-sync replica that knows of no damage.
         var intact: (id: Int32, state: ReadReplicaResponse)?
+        /// If there is none, the replicas that are out of sync and know of no damage.
+        var lagging: [(id: Int32, state: ReadReplicaResponse)] = []
         /// Whether all replicas have answered.
         var isComplete = true
     }
@@ -74,6 +76,8 @@ struct OtherCopies {
                 known.isComplete = false
             } else if !response.isDamaged, core.image(of: partition)?.inSyncReplicas.contains(id) == true {
                 return then(Survey(intact: (id, response)))
+            } else if !response.isDamaged {
+                known.lagging.append((id, response))
             }
             survey(ids.dropFirst(), offset, known, then)
         }

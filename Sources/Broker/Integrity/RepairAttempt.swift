@@ -58,20 +58,37 @@ final class RepairAttempt {
         if core.cleaner?.isBusy(with: log.partition) == true { return wait(for: "compaction", then: start) }
         guard log.lacksRecords, log.configuration.cleanupPolicy.contains(.compact) else { return advance() }
         let offset = log.firstDamagedOffset ?? log.logStartOffset
-        copies.survey(at: offset) { [self] survey in
-            guard let (id, state) = survey.intact else {
-                // Ranges from replicas that have compacted differently are the last resort.
-                if survey.isComplete || givesUp || offset >= log.compactedEndOffset { return advance() }
-                return finish("no intact in-sync replica of the compacted log answers")
+        copies.survey(at: offset) { [self] in chooseSource($0, forDamageAt: offset) }
+    }
+
+    /// Looks for one replica that has the whole compacted part. After a crash of all nodes, none is in sync.
+    private func chooseSource(_ survey: OtherCopies.Survey, forDamageAt offset: Offset) {
+        if let (id, state) = survey.intact { return copyCompactedPart(from: id, state) }
+        var survey = survey
+        guard let (id, state) = survey.lagging.popLast() else {
+            // Ranges from replicas that have compacted differently are the last resort.
+            if survey.isComplete || givesUp || offset >= log.compactedEndOffset { return advance() }
+            return finish("no intact in-sync replica of the compacted log answers")
+        }
+        let end = max(state.compactedEndOffset, log.compactedEndOffset)
+        copies.read(.replica(id), from: end - 1) { [self] reply in
+            switch reply {
+            case .batches: return copyCompactedPart(from: id, state)
+            case .lacking: break
+            case .down, .failed: survey.isComplete = false
             }
-            do throws(LogError) {
-                if try repair.copiesCompactedPart(upTo: state.compactedEndOffset) {
-                    (sources, purgeMark) = ([.replica(id)], state.purgeMark)
-                }
-                advance()
-            } catch {
-                finish("\(error)")
+            chooseSource(survey, forDamageAt: offset)
+        }
+    }
+
+    private func copyCompactedPart(from id: Int32, _ state: ReadReplicaResponse) {
+        do throws(LogError) {
+            if try repair.copiesCompactedPart(upTo: state.compactedEndOffset) {
+                (sources, purgeMark) = ([.replica(id)], state.purgeMark)
             }
+            advance()
+        } catch {
+            finish("\(error)")
         }
     }
 
