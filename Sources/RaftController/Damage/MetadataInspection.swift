@@ -145,7 +145,8 @@ struct MetadataInspection {
     /// restored from a copy, or the checkpoint is damaged.
     var isWholeCopy: Bool {
         let end = Offset(raft: keptEnd.offset)
-        return committedOffset == end && scan.next == end && scan.faults.isEmpty && damagedSnapshots.isEmpty
+        return committedOffset == end && scan.next == end && damagedSnapshots.isEmpty
+            && (scan.faults.isEmpty || scan.onlyEndsEarly)
     }
 }
 

@@ -26,6 +26,11 @@ struct SegmentScan {
     private(set) var next: Offset
     /// Whether no intact batch follows the last fault, so that the log may have been longer.
     private(set) var endsInDamage = false
+    /// Whether the only fault is that zeros follow the last batch, as in a preallocated segment.
+    var onlyEndsEarly: Bool { endsInZeros && faultCount == 1 && faults.count == 1 }
+    private var endsInZeros = false
+    /// `faults` names only the first one in each segment.
+    private var faultCount = 0
     /// The node IDs of the last voters that an intact batch names.
     private(set) var voterIDs: [Int32]?
     private let expected: MetadataExpectation
@@ -64,6 +69,7 @@ struct SegmentScan {
         if damagedSegments.insert(segment).inserted {
             faults.append("\(LogLayout.fileName(.log, segment)): \(fault)")
         }
+        faultCount += 1
         endsInDamage = true
     }
 
@@ -89,7 +95,9 @@ struct SegmentScan {
             }
             let later = try search(file, after: position, size: size)
             if isTear, later == nil, end == nil { return false }
-            note("at position \(position): \(fault)", in: base)
+            let isBlank = try Self.isBlank(file, position..<size)
+            endsInZeros = isBlank && end == nil
+            note("at position \(position): \(isBlank ? "only zeros follow" : fault)", in: base)
             guard let later else { break }
             reader = BatchFile(file: file, from: later.position, endPosition: size)
             next = later.offset
@@ -161,6 +169,15 @@ struct SegmentScan {
             endsInDamage = endedInDamage || isLast
             batches.remove(at: index)
         }
+    }
+
+    private static func isBlank(_ file: any File, _ positions: Range<Int64>) throws(IOError) -> Bool {
+        let (window, zeros) = (IOBuffer(byteCount: searchByteCount), IOBuffer(byteCount: searchByteCount))
+        for start in stride(from: positions.lowerBound, to: positions.upperBound, by: searchByteCount) {
+            let count = try file.read(into: window, 0..<window.byteCount, at: start)
+            if !window.holds(BufferSlice(zeros, 0..<count), at: 0) { return false }
+        }
+        return true
     }
 
     /// Finds the first intact batch after damage. Each skipped offset needs at least a byte.
