@@ -18,9 +18,11 @@ struct StoredElectionState: Sendable {
     init(reading folder: MetadataFolder, exists: Bool) throws(IOError) {
         copy = try folder.read(.electionState).map(Self.state)
         let name = QuorumStateFile.name
-        file = try folder.bytes(of: name).flatMap { try? QuorumStateFile.parse($0, path: name) }
+        let bytes = try folder.bytes(of: name) ?? []
+        file = try? QuorumStateFile.parse(bytes, path: name)
         if let file {
             if let copy, !Self.mayFollow(file, copy) { fault = "\(name) contradicts its checksummed copy" }
+            if copy != nil, !QuorumStateFile.hasAllFields(bytes) { fault = "\(name) lacks a field" }
         } else if exists || copy != nil {
             fault = "\(name) is missing or cannot be read"
         }
@@ -68,6 +70,10 @@ struct StoredElectionState: Sendable {
 
     private static func mayFollow(_ later: QuorumState, _ earlier: QuorumState) -> Bool {
         if later.leaderEpoch != earlier.leaderEpoch { return later.leaderEpoch > earlier.leaderEpoch }
+        if let disk = later.votedDirectoryID, later.votedID == nil || disk != earlier.votedDirectoryID ?? disk
+        {
+            return false
+        }
         return [(later.leaderID, earlier.leaderID), (later.votedID, earlier.votedID)].allSatisfy {
             $0 == nil || $1 == nil || $0 == $1
         }

@@ -83,6 +83,13 @@ public struct QuorumStateFile: Sendable {
         return json.bytes
     }
 
+    /// Whether the file has the fields that `parse` can do without, but that Kafka and dmq always write.
+    static func hasAllFields(_ bytes: [UInt8]) -> Bool {
+        guard let value = JSONValue(parsing: bytes) else { return false }
+        let hasDirectory = value["votedDirectoryId"]?.text != nil || value["data_version"]?.integer == 0
+        return hasDirectory && value["leaderId"]?.integer != nil && value["votedId"]?.integer != nil
+    }
+
     /// Parses the content of the file, in version 0 or 1.
     /// - Parameter path: the file's path, for error messages.
     public static func parse(_ bytes: [UInt8], path: String) throws(StateFileError) -> QuorumState {
