@@ -149,4 +149,21 @@ struct AlterPartitionTests {
         #expect(fixture.state == "2: 2")
         if case .failure(let refusal) = result { #expect(refusal.code == .newLeaderElected) }
     }
+
+    @Test(
+        "a leader hands over to its successor and stays in sync, unless that replica cannot lead",
+        arguments: [([], "3: 1 2 3"), ([.inSync([1, 2])], "1: 1 2"), ([.fence(3)], "1: 1 2")]
+            as [([PartitionFixture.Event], String)])
+    func successor(events: [PartitionFixture.Event], state: String) throws {
+        var fixture = try PartitionFixture()
+        for event in events { try fixture.apply(event) }
+        let before = fixture.partition
+        let result = try fixture.report(before.inSyncReplicas, successor: 3)
+        #expect(fixture.state == state)
+        switch result {
+        case .success: #expect(fixture.partition == before)
+        case .failure(let refusal):
+            #expect(refusal.code == .newLeaderElected && fixture.partition.leaderEpoch > before.leaderEpoch)
+        }
+    }
 }

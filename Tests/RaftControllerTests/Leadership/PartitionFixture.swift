@@ -102,19 +102,17 @@ struct PartitionFixture {
     func epoch(_ id: Int32) -> Int64 { image.brokers[id]?.epoch ?? -1 }
     func directory(_ id: Int32) -> DirectoryID { DirectoryID(UniqueID(high: 50, low: UInt64(id))) }
 
-    mutating func report(_ replicas: [Int32]) throws -> Result<
-        AlterPartition.AlteredPartition, CommandRefusal
-    > {
-        let partition = partition
-        return try run(
-            AlterPartition(
-                brokerID: partition.leader, brokerEpoch: epoch(partition.leader),
-                changes: [
-                    .init(
-                        topicID: topic.id, partition: 0, leaderEpoch: partition.leaderEpoch,
-                        partitionEpoch: partition.partitionEpoch,
-                        inSyncReplicas: Dictionary(uniqueKeysWithValues: replicas.map { ($0, epoch($0)) }))
-                ]))[0].result
+    mutating func report(
+        _ replicas: [Int32], successor: Int32? = nil
+    ) throws -> Result<AlterPartition.AlteredPartition, CommandRefusal> {
+        let leader = partition.leader
+        var change = AlterPartition.Change(
+            topicID: topic.id, partition: 0, leaderEpoch: partition.leaderEpoch,
+            partitionEpoch: partition.partitionEpoch,
+            inSyncReplicas: Dictionary(uniqueKeysWithValues: replicas.map { ($0, epoch($0)) }))
+        change.successor = successor
+        let command = AlterPartition(brokerID: leader, brokerEpoch: epoch(leader), changes: [change])
+        return try run(command)[0].result
     }
 
     func report(_ report: LogEndReport, of id: Int32) -> AlterPartition {

@@ -9,7 +9,7 @@ import Testing
 @testable import RaftController
 
 /// The kinds of files in the folder of the metadata log.
-enum MetadataFile: CaseIterable {
+enum MetadataFile: Int, CaseIterable {
     case sealedSegment, activeSegment, offsetIndex, timeIndex, producerSnapshot, olderSnapshot, newestSnapshot
     case leaderEpochs, identity, electionState, electionCopy, committedOffset
 

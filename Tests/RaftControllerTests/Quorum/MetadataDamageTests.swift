@@ -1,8 +1,10 @@
 import Base
 import ClusterMetadata
 import LogStorage
+import RaftConsensus
 import RecordFormat
 import SimulationKit
+import SimulationSeeds
 import SystemIO
 import Testing
 
@@ -34,24 +36,32 @@ struct MetadataDamageTests {
 
     @Test(
         "each kind of damage to each kind of file is named and repaired", arguments: MetadataFile.allCases,
-        Role.allCases)
-    func everyKind(file: MetadataFile, role: Role) throws {
+        Seeds.range(1))
+    func everyKind(file: MetadataFile, seed: UInt64) throws {
         let simulation = try QuorumSimulation.quiet()
-        for moment in Moment.allCases {
-            for damage in FileDamage.allCases {
-                let context: Comment = "\(damage) while \(moment)"
+        for (row, moment) in Moment.allCases.enumerated() {
+            for (column, damage) in FileDamage.allCases.enumerated() {
+                // Three seeds in a row give each case to each role.
+                let role = Role.allCases[(row + column + file.rawValue + Int(seed % 3)) % 3]
+                let context: Comment = "\(damage) while the \(role) is \(moment)"
                 let earlier = try simulation.fillFolders()
                 let victim = try node(role, simulation)
                 let image = try victim.controller.image
+                let log = try victim.controller.quorum.log.log
+                let offsets = log.logStartOffset.rawValue..<log.logEndOffset.rawValue
                 simulation.sink.removeAll()
                 if moment != .running { victim.stop(cleanly: moment == .stopped) }
                 let path = try file.path(on: victim.disk)
+                let before = epochs(of: offsets, in: path, victim.disk)
                 try damage.apply(to: path, on: victim.disk, earlier: earlier[victim.id]?[path] ?? [])
+                // The epoch file may say anything about offsets before the log start.
+                let isHarmless = before != nil && epochs(of: offsets, in: path, victim.disk) == before
                 if moment == .running { try victim.scrub() }
                 victim.restartAt = 0
                 try simulation.awaitAgreement()
                 let alarms = simulation.sink.lines(containing: "metadata log damaged")
-                #expect(alarms.count == 1 || alarms.isEmpty && isInnocent(file, damage, moment), context)
+                let mayBeSilent = isHarmless || isInnocent(file, damage, moment)
+                #expect(alarms.count == 1 || alarms.isEmpty && mayBeSilent, context)
                 let status = try victim.controller.metadataLogIntegrity
                 #expect(try victim.scrub() == status && status.foundCount == status.repairedCount, context)
                 #expect(try stored(on: victim) == image, context)
@@ -61,6 +71,48 @@ struct MetadataDamageTests {
                 #expect(unknown == [], "add these files to MetadataFile")
             }
         }
+    }
+
+    @Test(
+        "under load, crashes and network faults, only the damaged voter raises alarms, and nothing is lost",
+        arguments: Seeds.range(debug: 1, release: 4))
+    func underFaults(seed: UInt64) throws {
+        let simulation = QuorumSimulation(seed: seed)
+        simulation.keepsVoters = true
+        let victim = simulation.nodes[0]
+        var generator = SeededGenerator(seed: seed)
+        // An I/O error that a write meets first takes the log directory offline.
+        let kinds = FileDamage.allCases.filter { $0 != .readError }
+        for round in 1...60 {
+            victim.restartAt = 0
+            try simulation.run(100)
+            if round % 5 == 0, let process = victim.process {
+                while process.queue.pendingCount > 0 { process.queue.step() }
+                let paths = victim.disk.metadataFiles.filter { !$0.value.isEmpty }.keys.sorted()
+                let path = try #require(paths.randomElement(using: &generator))
+                let damage = try #require(kinds.randomElement(using: &generator))
+                try damage.apply(to: path, on: victim.disk)
+            }
+            for node in simulation.nodes where node.process != nil { try node.scrub() }
+        }
+        (simulation.isCalm, simulation.clients.isResting) = (true, true)
+        // A scrub does nothing during a repair, so damage may be left for a second one.
+        try simulation.awaitAgreement()
+        try victim.scrub()
+        try simulation.awaitAgreement()
+        let alarms = simulation.sink.lines(containing: "metadata log damaged")
+        #expect(!alarms.isEmpty && alarms == simulation.sink.lines(containing: "[1]", "metadata log damaged"))
+        simulation.sink.removeAll()
+        simulation.clients.isResting = false
+        try simulation.settle()
+    }
+
+    /// The epochs that a file gives these offsets; nil if it is no readable epoch file.
+    private func epochs(of offsets: Range<Int64>, in path: String, _ disk: SimulatedDisk) -> [LeaderEpoch?]? {
+        guard path.hasSuffix(MetadataFile.leaderEpochs.suffix), !disk.isUnreadable(path),
+            let bytes = disk.writtenBytes(path), let cache = try? LeaderEpochCache(parsing: bytes, path: path)
+        else { return nil }
+        return offsets.map { cache.epoch(for: Offset($0)) }
     }
 
     private func stored(on node: QuorumNode) throws -> MetadataImage {
@@ -96,6 +148,50 @@ struct MetadataDamageTests {
         for node in [victim, holder] { node.restartAt = 0 }
         try simulation.awaitAgreement()
         #expect(try stored(on: victim) == image)
+    }
+
+    @Test("a voter remembers what it has lost if the power fails at any step of the salvage")
+    func interruptedSalvage() throws {
+        let simulation = try QuorumSimulation.quiet()
+        for change in 1... {
+            try simulation.fillFolders()
+            let victim = try node(.voter, simulation)
+            let (image, end) = (try victim.controller.image, try victim.controller.endOffset)
+            victim.stop(cleanly: change % 2 == 0)
+            try FileDamage.bodyBit.apply(
+                to: try MetadataFile.sealedSegment.path(on: victim.disk), on: victim.disk)
+            victim.disk.install(.losingPower(atChange: change))
+            try? victim.start()
+            let wasInterrupted = victim.disk.hasLostPower
+            victim.crash()
+            victim.disk.liftFaults()
+            victim.restartAt = 0
+            try victim.start()
+            let former = try #require(try victim.controller.quorum.log.formerEnd, "at change \(change)")
+            #expect(Offset(raft: former.offset) >= end, "at change \(change)")
+            try simulation.awaitAgreement()
+            #expect(try stored(on: victim) == image && victim.scrub().foundCount == 1, "at change \(change)")
+            if !wasInterrupted { return #expect(change > 20) }
+        }
+    }
+
+    @Test("a verification on another thread is repeated if the node changes its files meanwhile")
+    func overtakenVerification() throws {
+        let simulation = try QuorumSimulation.quiet()
+        try simulation.fillFolders()
+        let controller = try node(.voter, simulation).controller
+        let jobs = Box<[(work: () -> Void, then: () -> Void)]>([])
+        var results: [MetadataLogIntegrity] = []
+        let submit: FileWorker.Submit = { _, work, then in jobs.value.append((work, then)) }
+        controller.verifyMetadataLog(on: submit) { results.append($0) }
+        try simulation.fillFolders()
+        for _ in 0..<2 {
+            try #require(jobs.value.count == 1)
+            let job = jobs.value.removeLast()
+            job.work()
+            job.then()
+        }
+        #expect(results == [MetadataLogIntegrity()])
     }
 
     @Test(
@@ -204,7 +300,10 @@ struct MetadataDamageTests {
             var generator = SeededGenerator(seed: UInt64(change))
             fixture.crash(&generator)
             fixture.disk.liftFaults()
-            guard fixture.disk.allPaths.contains(where: { $0.hasSuffix(".checkpoint") }) else { continue }
+            guard fixture.disk.allPaths.contains(where: { $0.hasSuffix(".checkpoint") }) else {
+                #expect(throws: MetadataLogError.self, "at change \(change)") { try fixture.start() }
+                continue
+            }
             #expect(try fixture.start().controller.image.topics.count == 12, "at change \(change)")
         }
     }

@@ -30,6 +30,9 @@ final class QuorumSimulation {
     var isCalm = false
     /// A node that often starts with an empty disk or its previous one. No operator acts then.
     var diskVictim: Int32?
+    /// No operator changes the voters or their addresses.
+    var keepsVoters = false
+    private var hasOperator: Bool { diskVictim == nil && !keepsVoters }
     var checker = QuorumChecker()
     let clients: QuorumClients
     /// Optional simulated clients of sessions, leases and keys.
@@ -178,7 +181,7 @@ final class QuorumSimulation {
         try deliver()
         if happens(1, in: 700 * mildness) { fallApart() }
         if isCalm || generator.chance(1, in: 400) { blocked = [] }
-        if diskVictim == nil, happens(1, in: 250) { changeVoters() }
+        if hasOperator, happens(1, in: 250) { changeVoters() }
         for node in nodes where node.pausedUntil <= now { try step(node) }
         try checker.check(self)
     }
@@ -186,7 +189,7 @@ final class QuorumSimulation {
     private func step(_ node: QuorumNode) throws {
         guard let process = node.process else {
             if now >= node.restartAt {
-                if diskVictim == nil, happens(1, in: 8), canMove(node) { node.port += 10 }
+                if hasOperator, happens(1, in: 8), canMove(node) { node.port += 10 }
                 if diskVictim == node.id, happens(1, in: 2) {
                     if happens(1, in: 2) { node.replaceDisk() } else { node.restoreDisk() }
                 }
