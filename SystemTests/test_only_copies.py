@@ -1,9 +1,12 @@
 """Tiering, backup and restore keep the only copy of records when their input is older or incomplete."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -213,6 +216,94 @@ def test_damaged_objects_are_repaired_before_their_local_copies_are_evicted(node
     assert node.system.run(node.system.dmq, "bucket", "verify", node.url).status == 0
     assert node.read() == "abcdef"
     node.await_health("all is well")
+
+
+def test_a_scrub_fails_while_the_bucket_has_damage(node):
+    node.create()
+    node.upload("ab")
+    lost = node.objects()[0]
+    content = lost.read_bytes()
+    lost.unlink()
+    assert f"{lost.name} is missing" in node.dmq("cluster", "scrub", status=1)
+    assert not json.loads(node.dmq("cluster", "scrub", "--status", "--json", status=1))["isIntact"]
+    assert "--give-up" not in node.dmq("cluster", "health", status=None)
+    lost.write_bytes(content)
+    assert "no damage remains" in node.dmq("cluster", "scrub")
+
+
+def test_an_older_disk_does_not_replace_the_group_offsets_of_newer_records(system, node):
+    def commit(group, *topics):
+        for topic in topics:
+            node.dmq("group", "reset-offsets", group, "-t", topic, "--to-latest", "--execute")
+
+    def is_stored(group):
+        with suppress(FileNotFoundError):
+            return any(group in path.read_bytes() for path in node.bucket.glob("clusters/*/groups/0/0*[0-9]"))
+        return False
+
+    node.create()
+    node.upload("a")
+    node.dmq("topic", "create", "wide", "-p", 8)
+    commit("readers", "events")
+    node.snapshot()
+    node.create("later")
+    node.upload("b")
+    node.upload("y", "later")
+    commit("readers", "events", "later")
+    commit("before", "events")
+    node.upload("c")
+    node.upload("z", "later")
+    eventually(lambda: is_stored(b"before"))
+    node.roll_back()
+    # The log of offsets grows past the version in the bucket.
+    commit("afterwards", "wide")
+    eventually(lambda: is_stored(b"afterwards"))
+    node.broker.kill()
+    for heartbeat in node.bucket.glob("clusters/*/heartbeat"):
+        heartbeat.unlink()
+    new = Node(system)
+    new.dmq("restore", node.url)
+    for topic, unread in [("events", "c"), ("later", "z")]:
+        assert new.dmq("consume", topic, "--group", "readers", "-n", 1).split() == [unread]
+
+
+def test_a_cached_download_that_the_disk_has_damaged_is_downloaded_again(node):
+    if node.system.run("stat", "-f", "-c", "%T", node.data).output.strip() == "tmpfs":
+        pytest.skip("tmpfs has no disk to read pages from")
+    node.create()
+    node.upload([["original"]])
+    assert node.read() == "original"
+    cached = []
+    for path in Path(f"/proc/{node.broker.process.pid}/fd").iterdir():
+        with suppress(FileNotFoundError):
+            if "remotecache" in path.readlink().name:
+                cached.append(path)
+    with cached[0].open("r+b", buffering=0) as file:
+        os.pwrite(file.fileno(), b"O", file.read().index(b"original"))
+        os.fsync(file.fileno())
+
+        def is_whole_after_eviction():
+            # A socket may hold the page for a while after sendfile.
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            return node.dmq("consume", "events", "--exit", status=None).split() == ["original"]
+
+        eventually(is_whole_after_eviction)
+
+
+def test_an_older_content_file_does_not_cost_the_later_records_of_a_backup(system, node):
+    content = node.backup / "content.json"
+    node.write("a")
+    node.dmq("backup", node.backup)
+    older = content.read_bytes()
+    node.write("bc")
+    node.dmq("backup", node.backup)
+    node.dmq("topic", "trim", "events:0", "--before-offset", 2)
+    content.write_bytes(older)
+    assert "content.json is older" in node.dmq("backup", node.backup)
+    (node.backup / "content-copy.json").write_text("damaged")
+    new = Node(system)
+    new.dmq("restore", node.backup, "--all-records")
+    assert new.read() == "abc"
 
 
 def test_a_backup_without_its_content_file_is_not_overwritten(node):

@@ -71,6 +71,18 @@ package struct ScrubStatus: Sendable {
     }
 }
 
+extension ScrubResponse.Damage {
+    /// Whether the path is the URL of an object. Health has a finding of its own for the bucket, and its
+    /// records cannot be given up.
+    package var isInBucket: Bool { path.drop { $0.isLetter || $0.isNumber }.hasPrefix("://") }
+
+    package var report: NodeIntegrity.Damage {
+        NodeIntegrity.Damage(
+            TopicPartition(topic: topic, partition: partitionIndex),
+            offsets: startOffset..<max(startOffset, endOffset), reason: reason, obstacle: obstacle)
+    }
+}
+
 extension ScrubResponse.Node {
     /// The time that has passed on the node's own clock; nil for -1.
     package func age(of milliseconds: Int64) -> Duration? {
@@ -80,12 +92,7 @@ extension ScrubResponse.Node {
 
     fileprivate var report: NodeIntegrity {
         var report = NodeIntegrity(node: nodeID)
-        report.damage = damage.map {
-            NodeIntegrity.Damage(
-                TopicPartition(topic: $0.topic, partition: $0.partitionIndex),
-                offsets: $0.startOffset..<max($0.startOffset, $0.endOffset), reason: $0.reason,
-                obstacle: $0.obstacle)
-        }
+        report.damage = damage.filter { !$0.isInBucket }.map(\.report)
         report.repairedCount = Int(repairedCount)
         report.repairAge = repairs.last.flatMap { age(of: $0.timeMilliseconds) }
         report.passAge = age(of: finishedTimeMilliseconds)

@@ -99,8 +99,9 @@ struct BackupContent {
 // MARK: JSON
 
 extension BackupContent {
-    func write(to json: inout JSONText) {
+    func write(to json: inout JSONText, revision: Int64? = nil) {
         json.object { json in
+            if let revision { json.field("revision", revision) }
             json.field("cluster", clusterID)
             json.array("selection") { json in for text in selection { json.value(text) } }
             json.field("completed", completed)

@@ -1,3 +1,4 @@
+import Base
 internal import ClusterTools
 internal import ObjectStore
 import RecordFormat
@@ -9,6 +10,7 @@ internal import TextFormats
 ///
 /// ```
 /// content.json                        two lines of JSON: version and checksum, then BackupContent
+/// content-copy.json                   the same bytes, which show that content.json is an older version
 /// earlier-TIME.json                   the same, for topics as they were before the cluster lost records
 /// records/TOPIC/ID/PARTITION.log      the record batches of a partition, one after the other
 /// records/TOPIC/ID/PARTITION.N.log    the same, after the partition was copied again N times
@@ -23,8 +25,12 @@ final class BackupFolder {
     /// The content file that the command was given.
     private let contentName: String
     private let files: any BackupFiles
+    private let warn: (String) -> Void
+    /// Counts the versions of `content.json`.
+    private var revision: Int64 = 0
 
     static let contentName = "content.json"
+    private static let copyName = "content-copy.json"
     private static let earlierPrefix = "earlier-"
     /// A content file that is larger is not read. A partition takes about 80 bytes.
     private static let maximumContentByteCount = 1 << 30
@@ -34,6 +40,7 @@ final class BackupFolder {
     /// Opens a folder for `dmq backup`, and creates it if it is missing.
     /// - Throws: if another command uses the folder, or if it contains something else.
     init(writing location: String, _ settings: SettingValues, warn: @escaping (String) -> Void) throws {
+        self.warn = warn
         path = Self.path(of: location)
         contentName = Self.contentName
         if ObjectStores.isURL(path) {
@@ -46,6 +53,7 @@ final class BackupFolder {
     /// Opens a backup for reading, which needs no permission to write.
     /// - Parameter location: its folder, or a content file in it.
     init(reading location: String, _ settings: SettingValues, warn: @escaping (String) -> Void) throws {
+        self.warn = warn
         let given = Self.path(of: location)
         let isBucket = ObjectStores.isURL(given)
         let isFile =
@@ -79,9 +87,26 @@ final class BackupFolder {
     }
 
     /// Reads the content file; nil if there is none yet.
-    func read() throws -> BackupContent? { try read(contentName) }
+    func read() throws -> BackupContent? {
+        guard contentName == Self.contentName else { return try read(contentName)?.content }
+        // The copy is written last and read first, so only a content.json that was put back is older.
+        let copy = try readCopy()
+        guard let own = try read(contentName) else { return nil }
+        revision = max(own.revision ?? 0, copy?.revision ?? 0)
+        // Releases before 0.4.0 write no revision, and leave the copy behind.
+        guard let copy, let number = own.revision, number < revision else { return own.content }
+        warn("\(path)/\(contentName) is older than \(Self.copyName), which is used in its place")
+        return copy.content
+    }
 
-    private func read(_ name: String) throws -> BackupContent? {
+    private typealias ContentFile = (content: BackupContent, revision: Int64?)
+
+    /// Nil if it is missing or damaged. The next run writes it again.
+    private func readCopy() throws -> ContentFile? {
+        do { return try read(Self.copyName) } catch is CommandFailure { return nil }
+    }
+
+    private func read(_ name: String) throws -> ContentFile? {
         guard let bytes = try files.read(name, maximumByteCount: Self.maximumContentByteCount) else {
             return nil
         }
@@ -99,11 +124,14 @@ final class BackupFolder {
         guard Int64(CRC32C.checksum(body.span.bytes)) == checksum, let json = JSONValue(parsing: body),
             let content = BackupContent(json)
         else { throw CommandFailure("\(contentPath) is damaged: its checksum or its fields are wrong") }
-        return content
+        return (content, json["revision"]?.integer)
     }
 
     /// Replaces `content.json`. On return the new one is on stable storage.
-    func write(_ content: BackupContent) throws { try write(content, to: contentName) }
+    func write(_ content: BackupContent) throws {
+        revision = revision.addingSaturated(1)
+        for name in [contentName, Self.copyName] { try write(content, to: name) }
+    }
 
     /// Keeps topics that `content.json` is about to lose.
     /// - Returns: the path of the file, which `dmq restore` takes in the place of the folder.
@@ -127,7 +155,7 @@ final class BackupFolder {
 
     private func write(_ content: BackupContent, to target: String) throws {
         var body = JSONText()
-        content.write(to: &body)
+        content.write(to: &body, revision: revision)
         var head = JSONText()
         head.object { json in
             json.field("format", "dmq-backup")
@@ -174,7 +202,7 @@ final class BackupFolder {
     /// Removes the records that no content file refers to.
     func tidy(_ content: BackupContent) throws {
         var topics = content.topics
-        for name in try earlierNames() { topics += try read(name)?.topics ?? [] }
+        for name in try earlierNames() { topics += try read(name)?.content.topics ?? [] }
         try files.removeRecords(
             except: topics.flatMap { topic in topic.partitions.map { RecordFile(topic, $0) } })
     }

@@ -21,17 +21,18 @@ final class LocalFiles: BackupFiles {
         self.path = path
         try files.createDirectory(path)
         let names = try files.contents(ofDirectory: path).map(\.name)
-        if !names.contains("content.json"),
-            names.contains(where: { $0 != "lock" && $0 != "records" && $0 != "content.json.new" })
-        {
-            throw CommandFailure("\(path) has other files; choose an empty folder for a new backup")
-        }
         // A run writes content.json before any record. A new backup would overwrite and remove these.
         if !names.contains("content.json"), names.contains("records"),
             try !files.contents(ofDirectory: path + "/records").isEmpty
         {
             throw CommandFailure(
-                "\(path) has records, but no content.json; put it back, or choose another folder")
+                "\(path) has records, but no content.json; put it back from content-copy.json, "
+                    + "or choose another folder")
+        }
+        if !names.contains("content.json"),
+            names.contains(where: { $0 != "lock" && $0 != "records" && $0 != "content.json.new" })
+        {
+            throw CommandFailure("\(path) has other files; choose an empty folder for a new backup")
         }
         lock = try Self.lock(path, isOptional: false)
         // The top of a mounted volume may belong to another user. Everything in it is private all the same.

@@ -37,7 +37,7 @@ public struct BucketReader: Sendable {
         return found.flatMap(\.all)
     }
 
-    private func newest<Value: BucketFormat>(
+    func newest<Value: BucketFormat>(
         inEach prefixes: [String], _ skipping: ((ObjectStoreError) -> Void)?
     ) throws(ObjectStoreError) -> [Value] {
         var found: [Value] = []

@@ -123,7 +123,7 @@ public struct BucketWriter: Sendable {
         let (known, key) = (try store.versions(in: prefix), prefix + versionName(0, offset.rawValue))
         if let newest = known.last, let stored: ClusterDescription = try? reader.value(at: newest) {
             if stored.topics == description.topics, newest >= key { return }
-            if try hasUnknownTopic(stored, folders) || newest > key {
+            if try !unknownTopics(stored, folders).isEmpty || newest > key {
                 throw ObjectStoreError(
                     .refused,
                     "the bucket describes newer topics than this cluster's metadata; 'dmq restore "
@@ -133,18 +133,48 @@ public struct BucketWriter: Sendable {
         try replace(known, with: description, at: key)
     }
 
-    private func hasUnknownTopic(_ stored: ClusterDescription, _ folders: Set<String>)
-        throws(ObjectStoreError) -> Bool
+    private func unknownTopics(_ stored: ClusterDescription, _ folders: Set<String>)
+        throws(ObjectStoreError) -> [String]
     {
+        var names: [String] = []
         for topic in stored.topics {
             // A restored topic has the folder of another ID, and is also in the archive that it came from.
             guard let folder = topic.folder, !folders.contains(folder), folder.hasPrefix("\(topic.id)") else {
                 continue
             }
             let prefix = PartitionKeys(folder: folder, partition: 0).topicManifestPrefix
-            if try !store.listAll(prefix: prefix).isEmpty { return true }
+            if try !store.listAll(prefix: prefix).isEmpty { names.append(topic.name) }
         }
-        return false
+        return names
+    }
+
+    /// Finds the stored group offsets in partitions of which the bucket has a newer state than the metadata.
+    /// They refer to records that the cluster does not know, so its own offsets must not replace them.
+    /// - Parameters:
+    ///   - number: of the partition of `__consumer_offsets`.
+    ///   - folders: all that the metadata name.
+    ///   - committed: what the metadata say about a partition; nil if it is not tiered.
+    public func newerOffsets(
+        archive: String, partition number: Int32, folders: Set<String>,
+        committed: (TopicPartition) -> (RemoteManifest, PartitionKeys)?
+    ) throws(ObjectStoreError) -> [TopicPartition: [GroupOffset]] {
+        let names = ArchiveKeys(archive: archive)
+        let stored: [GroupOffsets] = try reader.newest(inEach: [names.groupsPrefix + "\(number)/"]) { _ in }
+        if stored.isEmpty { return [:] }
+        let described: [ClusterDescription] = try reader.newest(inEach: [names.topicsPrefix]) { _ in }
+        var unknown: [String] = []
+        for description in described { unknown += try unknownTopics(description, folders) }
+        var newer = Dictionary(grouping: stored.flatMap(\.all), by: \.topicPartition)
+        let places = newer.keys.sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) }
+        for place in places where !unknown.contains(place.topic) {
+            if let (manifest, keys) = committed(place), !manifest.isReadOnly,
+                try isBucketAhead(of: manifest, keys, store.versions(in: keys.manifestPrefix))
+            {
+                continue
+            }
+            newer[place] = nil
+        }
+        return newer
     }
 
     /// Stores the offsets that the leader of a partition of `__consumer_offsets` has at an offset of its log.

@@ -99,6 +99,8 @@ public struct GroupOffset: Equatable, Sendable {
     public var offset: Offset
     public var metadata: String
 
+    public var topicPartition: TopicPartition { TopicPartition(topic: topic, partition: partition) }
+
     public init(group: String, topic: String, partition: Int32, offset: Offset, metadata: String) {
         self.group = group
         self.topic = topic

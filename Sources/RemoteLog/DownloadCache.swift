@@ -106,6 +106,11 @@ public struct DownloadCache<Value: Sendable>: Sendable {
     /// A reader has finished with an entry. It stays for others until its room is needed.
     public mutating func markSpent(_ key: DownloadKey) { entries[key]?.isSpent = true }
 
+    /// Forgets a value that has turned out to be damaged, so that it is downloaded again.
+    public mutating func discard(_ key: DownloadKey) -> [Value] {
+        entries[key]?.isLoading == false ? remove([key]) : []
+    }
+
     /// Evicts the entries that were last used before a time.
     public mutating func removeUnused(since time: Int64) -> [Value] {
         remove(entries.filter { !$0.value.isLoading && $0.value.lastUse < time }.map(\.key))

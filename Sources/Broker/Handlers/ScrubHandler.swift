@@ -87,7 +87,7 @@ enum ScrubHandler {
 
     private static func status(of broker: BrokerLane) -> ScrubResponse.Node {
         let (core, status) = (broker.core, broker.service(IntegrityService.self).status)
-        return ScrubResponse.Node(
+        var node = ScrubResponse.Node(
             nodeID: core.nodeID, startTimeMilliseconds: broker.siblings.first.core.metrics.startTime,
             currentTimeMilliseconds: core.lane.timeSource.wallClockMilliseconds(),
             intervalMilliseconds: core.settings[BrokerSettings.scrubIntervalMilliseconds],
@@ -105,6 +105,8 @@ enum ScrubHandler {
             repairs: status.recentRepairs.map {
                 .init(timeMilliseconds: $0.timeMilliseconds, path: $0.path, reason: $0.reason)
             })
+        node.damage += broker.siblings.remoteStorage?.failures.damage ?? []
+        return node
     }
 
     private static func refuse(_ refusal: CommandRefusal, _ context: RequestContext) {

@@ -21,6 +21,9 @@ final class BucketDescriber {
     private var folderCount = 0
     /// The ends of the partitions of `__consumer_offsets` when their offsets were written.
     private var writtenEnds: [Int32: Offset] = [:]
+    /// The partitions of `__consumer_offsets` whose stored offsets were found to be no newer than the cluster.
+    /// A disk can only become older while its node is down, so one comparison is enough.
+    private var compared: Set<Int32> = []
     private var runningGroupCount = 0
     private var nextGroupsMoment: UInt64 = 0
     /// The archive that `topics` and `writtenEnds` refer to.
@@ -153,6 +156,16 @@ final class BucketDescriber {
         }
     }
 
+    /// On a worker.
+    private static func newerOffsets(
+        _ archive: String, _ number: Int32, _ image: MetadataImage, _ writer: BucketWriter
+    ) throws -> [TopicPartition: [GroupOffset]] {
+        let folders = Set(image.remoteLogs.logs.keys.map(\.folder))
+        return try writer.newerOffsets(archive: archive, partition: number, folders: folders) { partition in
+            CommittedLog(partition, image).map { ($0.manifest, $0.keys) }
+        }
+    }
+
     /// Writes the offsets of the groups that this lane coordinates.
     func describeGroups(_ groups: GroupService) {
         guard runningGroupCount == 0, core.lane.now >= nextGroupsMoment,
@@ -176,11 +189,21 @@ final class BucketDescriber {
             let isSettled = leader.log.highWatermark == end
             let version = leader.log.highWatermark
             runningGroupCount += 1
-            storage.run(.upkeep, for: core.lane) { [offsets] in
-                try $0.writer.publish(offsets, archive: archive, partition: number, epoch: epoch, at: version)
+            let (image, isCompared) = (core.metadata, compared.contains(number))
+            storage.run(.upkeep, for: core.lane) { [offsets] storage -> Bool in
+                let newer = try isCompared ? [:] : Self.newerOffsets(archive, number, image, storage.writer)
+                var merged = offsets
+                merged.all.removeAll { newer[$0.topicPartition] != nil }
+                merged.all += newer.values.joined()
+                try storage.writer.publish(
+                    merged, archive: archive, partition: number, epoch: epoch, at: version)
+                return newer.isEmpty
             } then: { [self] result in
                 runningGroupCount -= 1
-                if isSettled, case .success = result { writtenEnds[number] = end }
+                if case .success(true) = result {
+                    compared.insert(number)
+                    if isSettled { writtenEnds[number] = end }
+                }
                 storage.failures.note("description of groups", result, now: core.monotonicTime)
                 callWaiters()
             }

@@ -1,6 +1,7 @@
 internal import Base
 internal import LogStorage
 internal import ObjectStore
+internal import RecordFormat
 internal import RemoteLog
 internal import Replication
 internal import Settings
@@ -22,7 +23,15 @@ final class RemoteCache: Sendable {
 
         let file: any File
         let table: BatchTable
+        let origin: SegmentIndex.Chunk
         let paging = Locked(Paging.load)
+
+        /// On a worker: reads the whole file, because the kernel's read-ahead loads more than a reader asks for.
+        func isIntact(_ buffers: BufferPool) -> Bool {
+            let (buffer, all) = (buffers.takeAlways(byteCount: origin.byteCount), 0..<origin.byteCount)
+            guard (try? file.read(into: buffer, all, at: 0)) == all.count else { return false }
+            return CRC32C.checksum(buffer.bytes(all)) == origin.checksum
+        }
     }
 
     let chunks: Locked<DownloadCache<Chunk>>

@@ -1,4 +1,5 @@
 internal import Base
+internal import KafkaProtocol
 internal import ObjectStore
 
 /// The operations of tiered storage whose last attempt has failed on this node, for the log and for health.
@@ -9,6 +10,8 @@ final class RemoteFailures: Sendable {
         let last: Duration
     }
 
+    /// The segments in the bucket that are damaged and not repaired, by the verifier that has found them.
+    let damagedSegments = Locked<[ObjectIdentifier: [ScrubResponse.Damage]]>([:])
     private let logger: Logger
     /// By operation, such as "upload of orders-0".
     private let table = Locked<NameDictionary<Failure>>([:])
@@ -44,6 +47,11 @@ final class RemoteFailures: Sendable {
     /// - Returns: whether the operation had failed.
     @discardableResult
     func forget(_ operation: String) -> Bool { table.withLock { $0.removeValue(forKey: operation) != nil } }
+
+    /// The damaged segments of all lanes, in the order of their keys.
+    var damage: [ScrubResponse.Damage] {
+        damagedSegments.withLock { $0.values.flatMap { $0 } }.sorted { $0.path < $1.path }
+    }
 
     func oldest(now: Duration) -> Failure? {
         let all: [Failure] = table.withLock { $0.map(\.value) }

@@ -98,11 +98,12 @@ final class RemoteReads {
             guard let chunk = try value(state, of: segment, source) else { return nil }
             readAhead(from: place + 1, inSegment: number, source)
             let (positions, nextOffset) = chunk.table.batches(from: offset, byteCount: byteCount)
-            guard isInMemory(Int64(positions.lowerBound)..<Int64(positions.upperBound), of: chunk) else {
+            let key = DownloadKey(segment, chunk: place)
+            guard isInMemory(Int64(positions.lowerBound)..<Int64(positions.upperBound), of: chunk, key) else {
                 return nil
             }
             if nextOffset >= min(index.chunks[place].endOffset, source.end) {
-                cache.chunks.withLock { $0.markSpent(DownloadKey(segment, chunk: place)) }
+                cache.chunks.withLock { $0.markSpent(key) }
             }
             return Records(
                 slice: LogSlice(
@@ -191,7 +192,7 @@ final class RemoteReads {
             let batches = try storage.reader.read(chunk, of: segment, keys, pool: storage.cache.buffers)
             let table = try storage.reader.table(of: batches, chunk, of: segment, keys)
             return RemoteCache.Chunk(
-                file: try storage.cache.makeFile(batches, logs, nodeID: nodeID), table: table)
+                file: try storage.cache.makeFile(batches, logs, nodeID: nodeID), table: table, origin: chunk)
         }
     }
 
@@ -223,19 +224,28 @@ final class RemoteReads {
         return .loading
     }
 
-    /// Whether the lane can send a range without the disk. If not, starts loading it.
-    private func isInMemory(_ range: Range<Int64>, of chunk: RemoteCache.Chunk) -> Bool {
-        if chunk.file.isCached(range) { return true }
+    /// Whether the lane can send a range without the disk. If not, starts loading and verifying it.
+    private func isInMemory(_ range: Range<Int64>, of chunk: RemoteCache.Chunk, _ key: DownloadKey) -> Bool {
+        // The pages of a running load are not verified yet.
+        if chunk.file.isCached(range) { return chunk.paging.withLock { $0 != .wait } }
         let paging = chunk.paging.withLock { paging in
             defer { paging = paging == .block ? .load : .wait }
             return paging
         }
         if paging == .block { core.metrics.noteBlockingRead() }
         guard paging == .load else { return paging == .block }
-        storage.run(.reads, for: core.lane) { _ in
-            try chunk.file.loadIntoCache(range)
+        storage.run(.reads, for: core.lane) { storage -> Bool in
+            guard chunk.isIntact(storage.cache.buffers) else {
+                throw ObjectStoreError(.damaged, "a file of the download cache is damaged")
+            }
+            return try chunk.file.isCached(range) || chunk.file.loadIntoCache(range)
         } then: { [self] result in
-            chunk.paging.withLock { $0 = result == .success(true) ? .load : .block }
+            switch result {
+            case .success(let isLoaded): chunk.paging.withLock { $0 = isLoaded ? .load : .block }
+            case .failure(let error):
+                _ = cache.chunks.withLock { $0.discard(key) }
+                core.logger.log(.warn, "cached download discarded", [LogField("reason", error)])
+            }
             wakeAllLanes()
         }
         return false

@@ -1,5 +1,6 @@
 internal import Base
 internal import ClusterMetadata
+internal import KafkaProtocol
 internal import LogStorage
 internal import ObjectStore
 internal import RecordFormat
@@ -39,6 +40,9 @@ final class SegmentVerifier {
 
     /// An attempt may download whole segments. With the default task interval this is an hour.
     private static let longestRestCount = 720
+    /// A partition whose whole history is gone must not make the status of a scrub huge.
+    private static let listedCount = 16
+    private static let remedy = "put the object back from a version or a copy of the bucket"
 
     init(_ partition: TopicPartition, _ service: TieringService) {
         self.partition = partition
@@ -47,7 +51,6 @@ final class SegmentVerifier {
     }
 
     var isCurrent: Bool { log != nil }
-    var damagedCount: Int { damaged.count }
     private var operation: String { "verification of \(partition)" }
 
     private var log: PartitionLog? {
@@ -87,6 +90,7 @@ final class SegmentVerifier {
     func end() {
         isActive.withLock { $0 = false }
         service.storage.failures.forget(operation)
+        service.storage.failures.damagedSegments.withLock { $0[ObjectIdentifier(self)] = nil }
         for then in exchange(&waitingScrubs, with: []) { then() }
     }
 
@@ -216,17 +220,22 @@ final class SegmentVerifier {
     }
 
     private func reportFindings() {
-        guard isCurrent else { return }
+        guard isCurrent, let keys = subject?.keys else { return }
+        let first = damaged.sorted { $0.key.startOffset < $1.key.startOffset }.prefix(Self.listedCount)
+        let listed = first.map { segment, fault in
+            ScrubResponse.Damage(
+                topic: partition.topic, partitionIndex: partition.partition, startOffset: segment.startOffset,
+                endOffset: segment.endOffset, path: "\(service.storage.store.url)/\(keys.key(of: segment))",
+                reason: "\(fault)", obstacle: Self.remedy)
+        }
+        service.storage.failures.damagedSegments.withLock { $0[ObjectIdentifier(self)] = listed }
         var failure = storeFailure
-        if failure == nil, let (segment, fault) = damaged.min(by: { $0.key.startOffset < $1.key.startOffset })
-        {
+        if failure == nil, let (segment, fault) = first.first {
             let others = damaged.count > 1 ? " and \(damaged.count - 1) more segments" : ""
             failure = ObjectStoreError(
                 .damaged,
                 "offsets \(segment.startOffset) to \(segment.endOffset.rawValue - 1)\(others) are "
-                    + "damaged in the bucket, and not repaired: \(fault); put the object back from "
-                    + "a version or a copy of the bucket"
-            )
+                    + "damaged in the bucket, and not repaired: \(fault); \(Self.remedy)")
         }
         let result: Result<Void, ObjectStoreError> = failure.map { .failure($0) } ?? .success(())
         service.storage.failures.note(operation, result, now: core.monotonicTime)

@@ -148,9 +148,6 @@ final class TieringService: LaneService, TimerHandler, @unchecked Sendable {
         }
     }
 
-    /// The number of segments in the bucket that this lane has found damaged, and not repaired.
-    var damagedSegmentCount: Int { verifiers.values.reduce(0) { $0 + $1.damagedCount } }
-
     /// Downloads verified batches, from the one that contains or follows `offset` to the end of its chunk.
     /// - Parameter then: called in a later turn of this lane; with nil if the bucket does not have them, or
     ///   cannot be read.

@@ -106,6 +106,9 @@ struct ScrubRun {
                 let age = ageText(node.age(of: repair.timeMilliseconds) ?? .zero)
                 try output.line("repaired: node \(node.nodeID), \(age) ago, \(repair.path): \(repair.reason)")
             }
+            for damage in node.damage where damage.isInBucket {
+                try output.line("damaged in the bucket: node \(node.nodeID), \(damage.report.text)")
+            }
         }
         for report in status.reports {
             for damage in report.damage { try output.line("damaged: node \(report.node), \(damage.text)") }

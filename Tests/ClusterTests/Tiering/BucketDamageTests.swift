@@ -119,11 +119,11 @@ import Transport
             var count = 0
             for node in nodes {
                 for lane in node.lanes.all {
-                    let found: Int = try call(lane, of: node) { service, done in
-                        service.verifyBucket { done(service.damagedSegmentCount) }
+                    let _: Bool = try call(lane, of: node) { service, done in
+                        service.verifyBucket { done(true) }
                     }
-                    count += found
                 }
+                count += node.lanes.remoteStorage?.failures.damage.count ?? 0
             }
             return count
         }
@@ -155,6 +155,8 @@ import Transport
     private func withSite(_ body: @escaping (Site) throws -> Void) throws {
         let cluster = try TieredCluster(seed: 2, faults: [], serverCount: 3)
         cluster.simulation.hasFewClients = true
+        // A background pass would repair objects from a follower's copy before the test looks at them.
+        cluster.simulation.settingChanges["dmq.scrub.interval.ms"] = "0"
         cluster.epilogue = { try body(Site($0)) }
         if let failure = cluster.run(milliseconds: 1200) { Issue.record("\(failure)") }
     }
@@ -243,6 +245,7 @@ import Transport
             let (disk, path) = (
                 cluster.simulation.servers[Int(leader.id) - 1].disk, log.path + "/00000000000000000006.log"
             )
+            cluster.simulation.machine(leader.id).wasEverDamaged = true
             site.store.isDown = true
             cluster.simulation.run(milliseconds: 500)
             disk.flipBits(of: path, at: batch.count - 3, mask: [1])
@@ -250,10 +253,6 @@ import Transport
             cluster.simulation.run(milliseconds: 1500)
             #expect(try site.failure() == nil)
             #expect(try site.copy(from: 6) ?? batch == batch)
-            // Unless the replica has been repaired meanwhile, the bit is put back.
-            if try cluster.offsets(site.topic, -6) == [6] {
-                disk.flipBits(of: path, at: batch.count - 3, mask: [1])
-            }
             try site.awaitUpload(to: 8)
             #expect(try site.copy(from: 6) == batch)
         }
