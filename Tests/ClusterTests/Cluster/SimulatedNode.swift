@@ -76,9 +76,8 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         }
         memoryPressure = SimulatedMemoryPressure(server.disk, process, assembly.lanes)
         for lane in assembly.lanes.all {
-            // Evictions wake fetches, which only the log's own lane may do.
-            let home = simulation.tiering == nil ? process.lane : lane.core.lane
-            lane.core.logs.fileWorker.submit = threads.forFileWork(continuingOn: home)
+            // Evictions, cuts and repairs wake fetches, which only the log's own lane may do.
+            lane.core.logs.fileWorker.submit = threads.forFileWork(continuingOn: lane.core.lane)
         }
         cleaning = SimulatedCleaning(
             BrokerConfiguration.cleaner(values), clock: clock, logger: logger, process, simulation)
