@@ -1,3 +1,4 @@
+internal import Base
 public import LogStorage
 public import ObjectStore
 public import RecordFormat

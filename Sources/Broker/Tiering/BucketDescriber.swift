@@ -21,7 +21,7 @@ final class BucketDescriber {
     private var folderCount = 0
     /// The ends of the partitions of `__consumer_offsets` when their offsets were written.
     private var writtenEnds: [Int32: Offset] = [:]
-    /// The partitions of `__consumer_offsets` whose stored offsets were found to be no newer than the cluster.
+    /// The partitions of `__consumer_offsets` whose stored offsets are known not to be ahead.
     /// A disk can only become older while its node is down, so one comparison is enough.
     private var compared: Set<Int32> = []
     private var runningGroupCount = 0

@@ -26,7 +26,7 @@ final class RemoteCache: Sendable {
         let origin: SegmentIndex.Chunk
         let paging = Locked(Paging.load)
 
-        /// On a worker: reads the whole file, because the kernel's read-ahead loads more than a reader asks for.
+        /// On a worker: reads the whole file, because read-ahead loads more than was asked for.
         func isIntact(_ buffers: BufferPool) -> Bool {
             let (buffer, all) = (buffers.takeAlways(byteCount: origin.byteCount), 0..<origin.byteCount)
             guard (try? file.read(into: buffer, all, at: 0)) == all.count else { return false }
