@@ -74,9 +74,9 @@ public struct ScrubStatus: Sendable {
 extension ScrubResponse.Damage {
     /// Whether the path is the URL of an object. Health has a finding of its own for the bucket, and its
     /// records cannot be given up.
-    package var isInBucket: Bool { path.drop { $0.isLetter || $0.isNumber }.hasPrefix("://") }
+    public var isInBucket: Bool { path.drop { $0.isLetter || $0.isNumber }.hasPrefix("://") }
 
-    package var report: NodeIntegrity.Damage {
+    public var report: NodeIntegrity.Damage {
         NodeIntegrity.Damage(
             TopicPartition(topic: topic, partition: partitionIndex),
             offsets: startOffset..<max(startOffset, endOffset), reason: reason, obstacle: obstacle)
