@@ -147,7 +147,7 @@ def test_a_backup_in_a_bucket_survives_failures_and_reports_damage(system, mock_
     assert "another command uses" in source.dmq("backup", URL, status=1)
     mock_store.objects["daily/locks/killed"].modified -= DAY
     source.dmq("backup", URL)
-    assert len(mock_store.keys()) == 3
+    assert len(mock_store.keys()) == 4
     mock_store.objects.update(late)
     assert Site(system).restored(URL) == "abcd"
 

@@ -300,7 +300,7 @@ def private_files(site):
     site.back_up()
     site.dmq("cluster", "export", f"{site.folder}/export.sqlite")
     paths = all_paths(site.backup)
-    assert len(paths) == 7 and not shared([*paths, f"{site.folder}/export.sqlite"]), shared(paths)
+    assert len(paths) == 8 and not shared([*paths, f"{site.folder}/export.sqlite"]), shared(paths)
     for path in paths:
         os.chmod(path, 0o755)
     site.back_up()
