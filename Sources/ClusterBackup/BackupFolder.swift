@@ -90,7 +90,8 @@ final class BackupFolder {
     func read() throws -> BackupContent? {
         guard contentName == Self.contentName else { return try read(contentName)?.content }
         // The copy is written last and read first, so only a content.json that was put back is older.
-        let copy = try readCopy()
+        // An unreadable copy must not block an intact backup. The next run writes it again.
+        let copy = try? read(Self.copyName)
         guard let own = try read(contentName) else { return nil }
         revision = max(own.revision ?? 0, copy?.revision ?? 0)
         // Releases before 0.4.0 write no revision, and leave the copy behind.
@@ -100,11 +101,6 @@ final class BackupFolder {
     }
 
     private typealias ContentFile = (content: BackupContent, revision: Int64?)
-
-    /// Nil if it is missing or damaged. The next run writes it again.
-    private func readCopy() throws -> ContentFile? {
-        do { return try read(Self.copyName) } catch is CommandFailure { return nil }
-    }
 
     private func read(_ name: String) throws -> ContentFile? {
         guard let bytes = try files.read(name, maximumByteCount: Self.maximumContentByteCount) else {
