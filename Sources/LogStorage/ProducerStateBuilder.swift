@@ -43,8 +43,9 @@ struct ProducerStateBuilder {
                 if lacksBatches, result.doubtfulOffset == nil {
                     result.doubtfulOffset = segments[index].baseOffset
                 }
+                let next = index + 1 < segments.count ? segments[index + 1].baseOffset : endOffset
                 try replay(
-                    segments[index], from: from, to: endOffset, rebuildFrom: rebuildFrom,
+                    segments[index], from: from, to: min(endOffset, next), rebuildFrom: rebuildFrom,
                     into: &result.producers)
             }
         } catch {
@@ -94,11 +95,16 @@ struct ProducerStateBuilder {
         var scanner = try segment.scanner(
             from: floor, to: segment.byteCount,
             buffer: unchecked.upperBound > floor ? context.checksumBuffer : context.buffer)
+        var order = OffsetOrder(from: segment.baseOffset, to: endOffset)
         while true {
             let position = scanner.position
-            guard let header = try scanner.next(verifying: verifies && unchecked.contains(position)),
-                header.baseOffset < endOffset
-            else { break }
+            let isDoubted = verifies && unchecked.contains(position)
+            guard let header = try scanner.next(verifying: isDoubted) else { break }
+            // A damaged base offset would end the replay early, or hide its batch.
+            if let fault = order.checkBatch(header, at: position), isDoubted {
+                throw fault.error(path: segment.filePath)
+            }
+            guard header.baseOffset < endOffset else { break }
             // Compare the last offset, because `from` may lie inside a batch.
             guard header.lastOffset >= from else { continue }
             guard header.hasProducerID, header.attributes.isControl else {

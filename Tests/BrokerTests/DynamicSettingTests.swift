@@ -71,6 +71,7 @@ struct DynamicSettingTests {
         "dmq.balancer.load.window.ms": Values("100000", "200000"),
         "dmq.balancer.stall.ms": Values("1000", "2000"), "dmq.balancer.copies.per.broker": Values("1", "2"),
         "dmq.balancer.min.bytes.per.second": Values("1000", "2000"),
+        "dmq.scrub.interval.ms": Values("1000000", "2000000"),
     ]
 
     /// Of topics, and told by the controller or another node only.

@@ -79,6 +79,24 @@ struct InventoryTests {
         #expect(try log(node).logEndOffset == Offset(Int64(20 + laterCount)))
     }
 
+    @Test("zeros that end inside a base offset do not hide the records before it")
+    func zeroedBaseOffset() throws {
+        let node = try node(40)
+        var bytes = try #require(node.disk.writtenBytes(first))
+        for index in 0..<7 * size + 8 { bytes[index] = 0 }
+        node.disk.overwrite(first, with: bytes)
+        try node.restart()
+        #expect(try log(node).damagedRanges == [range(0, 8)])
+    }
+
+    @Test("a damaged base offset does not end the replay of the producer state unnoticed")
+    func flippedBaseOffset() throws {
+        let node = try node(40)
+        node.disk.flipBits(of: first, at: 5 * size + 5, mask: [1])
+        try node.restart()
+        #expect(try log(node).damagedRanges == [range(5, 6)])
+    }
+
     @Test("the records between two faults stay readable", arguments: [16, 65])
     func twoFaults(byte: Int) throws {
         let node = try node(40)

@@ -23,9 +23,10 @@ final class ControllerAccess: @unchecked Sendable {
 
     static let stopped = CommandRefusal(.notController, "the node is shutting down")
 
-    /// - Parameter lanes: all lanes of the node.    /// The state of the metadata log at most a second ago, for any thread.
+    /// The state of the metadata log at most a second ago, for any thread.
     let metadataLogIntegrity = Locked<MetadataLogIntegrity?>(nil)
 
+    /// - Parameter lanes: all lanes of the node.
     init(_ lanes: [Lane]) { self.lanes = lanes }
 
     /// On the first lane.

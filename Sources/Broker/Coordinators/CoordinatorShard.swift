@@ -114,7 +114,8 @@ final class CoordinatorShard<Machine: CoordinatorMachine>: TimerHandler, FetchWa
     private func readOn(_ piece: Result<Piece, ReplicaError>) throws(CoordinatorReplayError) -> Bool {
         let (leader, slice) = try piece.mapError(CoordinatorReplayError.replica).get()
         guard try replay.read(slice, of: leader, into: runtime.machine) else {
-            loadSoon()
+            // Without a piece, the rest of the log waits to be written, which a roll can delay.
+            if slice == nil { core.lane.schedule(afterMilliseconds: 1, load) } else { loadSoon() }
             return false
         }
         // Requests are served only from state that a crash cannot take back.

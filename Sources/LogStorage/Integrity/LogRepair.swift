@@ -6,8 +6,8 @@ internal import SystemIO
 /// The caller runs the rewrites on another thread, and brings the batches of other copies.
 ///
 /// Replicas compact on their own. A range from another replica could bring back a value whose tombstone this
-/// log has purged, or lack the tombstone of a value that it still has. So damage below the purged end offset of
-/// either log is repaired by copying all of that part from one replica.
+/// log has purged, or lack the tombstone of a value that it still has. So damage below the purged end
+/// offset of either log is repaired by copying all of that part from one replica.
 public final class LogRepair {
     /// What the caller has to do next.
     public enum Step {

@@ -130,7 +130,7 @@ public final class SegmentCheck: @unchecked Sendable {
                 // Compaction may have made other sparse indexes just before a crash.
                 let isAsGood =
                     isCompacted && kind != .transactionIndex && found.faults.isEmpty
-                    && found.digests[kind].byteCount > 0
+                    && found.digests[kind].byteCount > 0 && indexes.isExact
                 if !isAsGood { reason = "the index does not match its checksum" }
             }
             guard let reason else { continue }

@@ -89,14 +89,16 @@ struct SegmentSurvey {
 
     /// Finds the first valid batch behind damage, with an offset of at least `offset`.
     ///
-    /// The value of a record may itself look like a batch. So a find counts only if the damaged batch's length
-    /// points to it, or if valid batches lead from it to an entry of the offset index or to the segment's end.
+    /// The value of a record may itself look like a batch. So a find counts only if the damaged batch's
+    /// length points to it, or if valid batches lead from it to an index entry or to the segment's end.
     func findBatch(after damaged: Int64, from offset: Offset) throws(IOError) -> OffsetPosition? {
-        let buffer = reader.buffer
-        let count = try reader.read(into: buffer, 0..<RecordBatchHeader.byteCount, at: damaged)
-        let length = (try? RecordBatchHeader(parsing: buffer.bytes(0..<count)))?.byteCount ?? 0
+        let length = try header(at: damaged)?.byteCount ?? 0
         var start = damaged + 1
         while let candidate = try findHeader(from: start, offset: offset) {
+            if try mayHaveZeroedOffset(at: candidate.position) {
+                start = candidate.position + 1
+                continue
+            }
             var trial = try scanner(from: candidate.position, offset: candidate.offset)
             while case .batch(let header, let position) = try trial.next() {
                 if isIndexed(position) || trial.position == byteCount
@@ -109,6 +111,23 @@ struct SegmentSurvey {
             start = trial.position + 1
         }
         return nil
+    }
+
+    /// Zeros that end inside a base offset lower it, and the checksum still matches. The lost records would
+    /// then pass for a gap of compaction. So behind zeros, a batch must lead straight to the next one.
+    private func mayHaveZeroedOffset(at position: Int64) throws(IOError) -> Bool {
+        let before = Int(min(position, 8))
+        let count = try reader.read(into: reader.buffer, 0..<before, at: position - Int64(before))
+        guard (0..<count).allSatisfy({ reader.buffer.byte(at: $0) == 0 }),
+            let found = try header(at: position), found.nextOffset < offsets.upperBound
+        else { return false }
+        return try header(at: position + Int64(found.byteCount))?.baseOffset != found.nextOffset
+    }
+
+    private func header(at position: Int64) throws(IOError) -> RecordBatchHeader? {
+        let buffer = reader.buffer
+        let count = try reader.read(into: buffer, 0..<RecordBatchHeader.byteCount, at: position)
+        return try? RecordBatchHeader(parsing: buffer.bytes(0..<count))
     }
 
     private func findHeader(from position: Int64, offset: Offset) throws(IOError) -> OffsetPosition? {

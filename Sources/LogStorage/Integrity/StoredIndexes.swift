@@ -10,6 +10,8 @@ struct StoredIndexes {
     /// How many entries have met their batches.
     private var matchedOffsetCount = 0
     private var matchedTimeCount = 0
+    /// Whether each matched entry has the last offset of its batch, as those that dmq writes.
+    private(set) var isExact = true
     /// What is wrong with each damaged index.
     var defects: [LogFileKind: String] = [:]
 
@@ -63,11 +65,13 @@ struct StoredIndexes {
             offsets[matchedOffsetCount].offset >= header.baseOffset,
             matchedOffsetCount == 0 || offsets[matchedOffsetCount - 1].offset < header.baseOffset
         {
+            if offsets[matchedOffsetCount].offset != header.lastOffset { isExact = false }
             matchedOffsetCount += 1
         }
         if matchedTimeCount < times.count, times[matchedTimeCount].offset <= header.lastOffset,
             times[matchedTimeCount].timestamp == header.maxTimestamp
         {
+            if times[matchedTimeCount].offset != header.lastOffset { isExact = false }
             matchedTimeCount += 1
         }
     }

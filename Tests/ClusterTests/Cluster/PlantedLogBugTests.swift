@@ -24,6 +24,8 @@ struct PlantedLogBugTests {
     @Test("a deleted key is found on a follower if logs forget their purges")
     func forgetsPurges() throws {
         try expectFinding("whose key was deleted", .deleteKeys) { simulation in
+            // The scrubber rightly reports that the file has another offset than the log.
+            for server in simulation.servers { server.wasEverDamaged = true }
             // Only leaders forget: a follower would write the offset again and again instead of appending.
             simulation.plantInNode = { node in
                 let partition = KeyWriter.Topic.state.partition

@@ -25,7 +25,9 @@ struct RepairTests {
             try writer.fill(roundCount: isCompacted ? 18 : 6)
             try cluster.enter(state)
             var (end, sizes) = (Offset.zero, [Int]())
-            for (server, damage) in zip(cluster.servers, [FileDamage.missing, .bodyBit, .zeroedBlock]) {
+            // A running node copies a removed file from its open descriptor, and needs no other replica.
+            let loss: FileDamage = state == .running ? .cut : .missing
+            for (server, damage) in zip(cluster.servers, [loss, .bodyBit, .zeroedBlock]) {
                 // Compaction may have given each replica other segments.
                 let files = segments(cluster, on: server.id).filter { $0.baseOffset ?? .zero >= end }
                 end = try #require(files.dropFirst().first?.baseOffset)

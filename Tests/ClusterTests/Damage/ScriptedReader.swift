@@ -135,7 +135,11 @@ struct ScriptedReader {
                 if log.logStartOffset != writer.startOffsets[partition] ?? .zero {
                     fail(partition, on: server.id, "starts at \(log.logStartOffset)")
                 }
-                let served = Set(reading.entries.map(\.offset))
+                // Compaction may have removed replaced records since they were read.
+                let newest = Dictionary(reading.entries.map { ($0.key, $0.offset) }) { $1 }
+                let served =
+                    try writer.isCompacted(partition)
+                    ? Set(newest.values) : Set(reading.entries.map(\.offset))
                 for (timestamp, offset) in writer.times.prefix(30) where served.contains(offset) {
                     let found = try? log.offset(forTimestamp: timestamp, limit: .logEnd)?.offset
                     if found != offset {
