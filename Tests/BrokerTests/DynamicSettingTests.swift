@@ -137,6 +137,7 @@ struct DynamicSettingTests {
                 if let cleaner = settings.cleaner {
                     lines.append("cleaner \(cleaner.threadCount) \(cleaner.cleaner.configuration)")
                 }
+                lines.append("scrubs \(lane.service(IntegrityService.self).scrubber?.interval ?? 0)")
                 if let balancer = lane.controller.host?.balancer { lines.append("\(balancer.settings)") }
                 if let policy = lane.controller.host?.controller.policy {
                     lines.append("\(policy.allowsUncleanLeaders)")

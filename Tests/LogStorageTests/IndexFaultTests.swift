@@ -117,15 +117,15 @@ struct IndexFaultTests {
 
     @Test("a failure other than for want of room stops the growth and is thrown by the next sync and seal")
     func brokenDisk() throws {
-        for operation in [IOOperation.allocate, .map] {
+        // An index that cannot be read is damage, and is rebuilt instead.
+        for (operation, errno) in [(IOOperation.allocate, Errno.inputOutput), (.map, .accessDenied)] {
             let disk = try disk()
             let index = try createOffsetIndex(disk.mount())
             #expect(index.append(Self.base + 1, at: 1))
-            disk.install(
-                DiskFaultPlan([DiskFault([operation], trigger: .nth(1), effect: .fail(.inputOutput))]))
+            disk.install(DiskFaultPlan([DiskFault([operation], trigger: .nth(1), effect: .fail(errno))]))
             var number: Int64 = 2
             while index.append(Self.base + number, at: number) { number += 1 }
-            #expect(index.entryCount == 512 && index.failure?.errno == .inputOutput)
+            #expect(index.entryCount == 512 && index.failure?.errno == errno)
             disk.liftFaults()
             #expect(!index.append(Self.base + 9_999, at: 9_999))
             #expect(index.floor(position: 300)?.position == 300)

@@ -40,7 +40,7 @@ final class IntegrityService: LaneService, @unchecked Sendable {
     let board: IntegrityBoard
     private unowned let broker: BrokerLane
     private let core: LaneCore
-    private let scrubber: Scrubber?
+    let scrubber: Scrubber?
     private var cases: [TopicPartition: Case] = [:]
     private var due = Backlog<TopicPartition>()
     private var runningCount = 0

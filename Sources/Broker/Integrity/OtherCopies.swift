@@ -15,7 +15,7 @@ struct OtherCopies {
     }
 
     enum Reply {
-        case batches(BufferSlice, purgeMark: Int64)
+        case batches(BufferSlice, purgeMark: Int64, compactedEndOffset: Offset)
         /// The copy does not have the offset. It has records again from `resumeOffset` on, if that is known.
         case lacking(resumeOffset: Offset?)
         /// The broker is fenced, or its replica is offline.
@@ -85,18 +85,19 @@ struct OtherCopies {
 
     /// Reads batches from the one that contains or follows `offset`.
     func read(_ source: Source, from offset: Offset, then: @escaping (Reply) -> Void) {
-        func reply(_ bytes: [UInt8], _ mark: Int64) -> Reply {
+        func reply(_ bytes: [UInt8], _ mark: Int64, _ compactedEnd: Offset) -> Reply {
             bytes.isEmpty
                 ? .lacking(resumeOffset: nil)
-                : .batches(BufferSlice(IOBuffer(copying: bytes)), purgeMark: mark)
+                : .batches(
+                    BufferSlice(IOBuffer(copying: bytes)), purgeMark: mark, compactedEndOffset: compactedEnd)
         }
         guard case .replica(let id) = source else {
-            tiering?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0)) }
+            tiering?.readCopy(of: partition, from: offset) { then(reply($0 ?? [], 0, .zero)) }
             return
         }
         ask(id, offset, byteCount: Int32(ReadReplicaHandler.byteLimit)) { response in
             switch response.errorCode {
-            case .none: then(reply(response.batches, response.purgeMark))
+            case .none: then(reply(response.batches, response.purgeMark, response.compactedEndOffset))
             case .corruptMessage, .offsetOutOfRange:
                 then(.lacking(resumeOffset: response.resumeOffset > offset ? response.resumeOffset : nil))
             case .replicaNotAvailable: then(.down)

@@ -32,6 +32,8 @@ final class RepairAttempt {
     private var sources: [OtherCopies.Source]
     /// Set while the compacted part is copied from one replica, which must purge nothing meanwhile.
     private var purgeMark: Int64?
+    /// Set if no replica has the whole compacted part.
+    private var takesPurgedRanges = false
     private var outcome = Outcome()
     private var hasNoCopy = false
     private var waitCount = 0
@@ -67,7 +69,8 @@ final class RepairAttempt {
         var survey = survey
         guard let (id, state) = survey.lagging.popLast() else {
             // Ranges from replicas that have compacted differently are the last resort.
-            if survey.isComplete || givesUp || offset >= log.compactedEndOffset { return advance() }
+            takesPurgedRanges = survey.isComplete || givesUp
+            if takesPurgedRanges || offset >= log.compactedEndOffset { return advance() }
             return finish("no intact in-sync replica of the compacted log answers")
         }
         let end = max(state.compactedEndOffset, log.compactedEndOffset)
@@ -169,9 +172,14 @@ final class RepairAttempt {
                 ask(rest.dropFirst(), for: wanted, rewrite, refusals)
             }
             switch reply {
-            case .batches(let batches, let mark):
+            case .batches(let batches, let mark, let compactedEnd):
                 guard mark == purgeMark ?? mark else {
                     return abandon(rewrite, "\(source) has compacted its log meanwhile")
+                }
+                // The survey has not seen this purge: the replica was down then, or has compacted since.
+                guard purgeMark != nil || takesPurgedRanges || wanted.lowerBound >= compactedEnd else {
+                    refusals.hasFailure = true
+                    return askNext("has purged tombstones there")
                 }
                 run(rewrite, { _ in try rewrite.take(.batches(batches)) }) { [self] in
                     guard rewrite.wanted != wanted else { return askNext("has other records there") }

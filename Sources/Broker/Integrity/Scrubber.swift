@@ -43,6 +43,8 @@ final class Scrubber: @unchecked Sendable {
     private var attemptCount = 0
     private var timer: TimerID?
     private var startMilliseconds: Int64 = 0
+    /// The milliseconds between passes by which the timer was set.
+    private(set) var interval: Int64 = 0
 
     init(_ broker: BrokerLane, _ board: IntegrityBoard) {
         self.broker = broker
@@ -51,7 +53,6 @@ final class Scrubber: @unchecked Sendable {
     }
 
     private var now: Int64 { core.lane.timeSource.wallClockMilliseconds() }
-    private var interval: Int64 { core.settings[BrokerSettings.scrubIntervalMilliseconds] }
 
     private func isCurrent(_ pass: Int) -> Bool { board.state.withLock { $0.passNumber == pass } }
 
@@ -72,6 +73,7 @@ final class Scrubber: @unchecked Sendable {
 
     /// Sets the timer for the next pass, or for the rest of one that a restart has interrupted.
     func schedulePass() {
+        interval = core.settings[BrokerSettings.scrubIntervalMilliseconds]
         if let timer = timer.take() { core.lane.cancel(timer) }
         guard interval > 0, !board.state.withLock({ $0.figures.scrub.isRunning }) else { return }
         let due =

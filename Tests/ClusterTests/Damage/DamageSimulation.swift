@@ -36,7 +36,9 @@ final class DamageSimulation {
 
     init(seed: UInt64, hasOtherFaults: Bool = true) throws {
         var random = SeededGenerator(seed: seed ^ 0xDA3A6E)
-        let faults = Self.otherFaults.filter { _ in hasOtherFaults && random.chance(1, in: 5) }
+        var faults = Self.otherFaults.filter { _ in hasOtherFaults && random.chance(1, in: 5) }
+        // Moves between lanes alone bring a producer that expects no errors.
+        if faults == [.moveLane] { faults.append(.delay) }
         simulation = try ClusterSimulation(seed: seed, faults: faults)
         simulation.planner.levels = .defaults
         simulation.hasFewClients = random.chance(3, in: 4)

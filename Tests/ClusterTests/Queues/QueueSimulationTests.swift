@@ -107,7 +107,8 @@ struct QueueSimulationTests {
     @Test("a planted bug is found", arguments: PlantedQueueBug.allCases)
     func planted(_ bug: PlantedQueueBug) throws {
         var failures: [String] = []
-        for seed in 1...4 as ClosedRange<UInt64> {
+        // With most seeds, a dropped dead letter first shows as a record that is out of order.
+        for seed in 1...16 as ClosedRange<UInt64> {
             let simulation = try ClusterSimulation(seed: seed, faults: [])
             _ = prepare(simulation, bug: bug)
             failures.append(simulation.run(faultMilliseconds: 2000) ?? "nothing")
