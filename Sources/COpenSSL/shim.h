@@ -92,6 +92,20 @@ static inline int dmq_tls_order_chain(SSL_CTX *context) {
             | SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR);
 }
 
+// OpenSSL would otherwise look for the issuers in the truststore, and verify them, in every handshake.
+static inline void dmq_tls_complete_chain(SSL_CTX *context) {
+    int flags = SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR | SSL_BUILD_CHAIN_FLAG_CLEAR_ERROR;
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    if (chain == NULL && SSL_CTX_build_cert_chain(context, flags) > 0)
+        SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+    ERR_clear_error();
+}
+
+static inline const char *dmq_tls_group_name(SSL *session) {
+    return SSL_group_to_name(session, (int)SSL_get_negotiated_group(session));
+}
+
 static inline int dmq_tls_set_server_name(SSL *session, const char *name) {
     return (int)SSL_set_tlsext_host_name(session, name);
 }

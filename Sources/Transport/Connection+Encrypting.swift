@@ -8,6 +8,16 @@ extension Connection {
     /// The size of the buffer in which small pieces and file regions are gathered for encryption.
     static let encryptedByteCount = 64 << 10
 
+    /// Whether the queued output is more than one TLS record can take.
+    var hasSeveralRecords: Bool {
+        var (byteCount, number) = (-outSkip, 0)
+        while number < outQueue.count, byteCount <= Self.recordByteCount {
+            byteCount += outQueue[number].byteCount
+            number += 1
+        }
+        return byteCount > Self.recordByteCount
+    }
+
     /// Encrypts and sends queued output, as many bytes as the socket accepts.
     ///
     /// After `wouldBlock`, OpenSSL must be called again with the same bytes, because it has already encrypted

@@ -8,16 +8,16 @@ extension Connection {
         phase = .securing
         frameBegan = lane.now
         lane.sweep(by: deadline)
-        guard let session = makeSession(security) else { return }
-        proceed(session)
+        if makeSession(security) != nil { continueHandshake() }
     }
 
-    /// Runs the next step of the TLS handshake, once the socket is ready.
+    /// Asks for the next step of the TLS handshake, once the socket is ready.
     func continueHandshake() {
-        if let session { proceed(session) }
+        if session?.isServer == true { lane.handshakes.append(self) } else { runHandshakeStep() }
     }
 
-    private func proceed(_ session: TLSSession) {
+    func runHandshakeStep() {
+        guard phase == .securing, let session else { return }
         switch session.proceed() {
         case .needsReadable: awaitReadable(isMoreNeeded: true)
         case .needsWritable: awaitWritable()

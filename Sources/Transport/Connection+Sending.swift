@@ -173,6 +173,8 @@ extension Connection {
             let outcome: TransferOutcome
             switch first {
             case _ where session != nil:
+                // OpenSSL sends each record by itself, which would wake the receiver for every 16 KiB.
+                if !isCorked, hasSeveralRecords { isCorked = (try? socket.setCorked(true)) != nil }
                 outcome = sendEncrypted()
                 if outcome == .ended, case .file(let region) = first {
                     return refuse(.shortFile, .shortFile(region.file.path))

@@ -75,6 +75,9 @@ public final class Lane: @unchecked Sendable {
     var sleepers = ContiguousArray<Lane>()
     /// Connections that wait for request memory, in order of arrival.
     private var starving = Backlog<Connection>()
+    /// Accepted connections whose TLS handshakes can go on. A step takes up to milliseconds, so each turn runs
+    /// only one: a thousand clients that connect at once would otherwise hold up requests and heartbeats.
+    var handshakes = Backlog<Connection>()
     var connections = ConnectionTable()
     var arena: OutboundArena
     /// The list of buffers for the next send system call. It is kept between calls to avoid allocations.
@@ -281,6 +284,7 @@ public final class Lane: @unchecked Sendable {
         dirty = []
         resumable = []
         starving = Backlog()
+        handshakes = Backlog()
     }
 
     /// Runs one iteration of the event loop. Waits at most `waitNanoseconds` for events; nil is no limit.
@@ -305,6 +309,10 @@ public final class Lane: @unchecked Sendable {
         seeToSleepers()
         sendAll()
         seeToSleepers()
+        if let connection = handshakes.removeFirst() {
+            connection.runHandshakeStep()
+            lookAgain()
+        }
         counters.turns.add(1)
     }
 

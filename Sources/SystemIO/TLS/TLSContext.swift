@@ -43,6 +43,7 @@ public final class TLSContext: @unchecked Sendable {
         try useCiphers()
         if let store = configuration.keystore { try useIdentity(store) }
         try useTrust()
+        if configuration.keystore != nil { dmq_tls_complete_chain(handle) }
     }
 
     deinit { SSL_CTX_free(handle) }

@@ -101,6 +101,9 @@ public final class TLSSession: @unchecked Sendable {
         return "\(version) \(cipher)"
     }
 
+    /// The group of the key exchange, as in `x25519`. It decides most of a handshake's cost.
+    public var groupName: String? { dmq_tls_group_name(handle).map { String(cString: $0) } }
+
     /// The subject of the peer's certificate, which was verified; nil if it has shown none.
     public var peerSubject: CertificateSubject? {
         guard isEstablished, SSL_get_verify_mode(handle) & SSL_VERIFY_PEER != 0,

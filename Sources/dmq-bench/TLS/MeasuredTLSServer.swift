@@ -18,14 +18,15 @@ final class MeasuredTLSServer: @unchecked Sendable {
     private let end = Pause()
     private let context: TLSContext
 
-    /// - Parameter directory: for certificates and data.
-    init(_ program: String, in directory: String) throws {
+    /// - Parameter work: for certificates and data.
+    init(_ program: String, in work: WorkDirectory) throws {
+        let directory = work.path
         let authority = try CertificateAuthority(name: "dmq-bench", days: 1)
         let node = try authority.issue("node", .node(hosts: ["127.0.0.1"]), days: 1)
         authorityPath = "\(directory)/ca.pem"
         let keyPath = "\(directory)/node.pem"
-        try Self.write(authority.pem.certificate, to: authorityPath)
-        try Self.write(node.certificate + node.key, to: keyPath)
+        try work.write(authority.pem.certificate, to: authorityPath)
+        try work.write(node.certificate + node.key, to: keyPath)
         var configuration = TLSConfiguration()
         configuration.truststore = .pem(
             TLSSource(setting: "ca", bytes: Array(authority.pem.certificate.utf8)), key: nil)
@@ -67,11 +68,21 @@ final class MeasuredTLSServer: @unchecked Sendable {
         starter.join()
     }
 
-    private static func write(_ text: String, to path: String) throws(IOError) {
-        let files = PosixFileSystem()
-        let file = try files.open(path, .createNew)
-        try files.makePrivate(path)
-        try file.write([BufferSlice(IOBuffer(copying: Array(text.utf8)))], at: 0)
+    /// Opens many connections, begins all their handshakes, and waits until all are secured.
+    func reconnect(clientCount: Int) throws {
+        var waiting = try (0..<clientCount).map { _ in
+            let socket = try Socket.connect(port: port)
+            try socket.setNonBlocking()
+            return TLSSession(context, on: socket, hostName: "127.0.0.1")
+        }
+        while !waiting.isEmpty {
+            waiting = try waiting.filter { session in
+                let progress = session.proceed()
+                if case .failed(let failure) = progress { throw BenchmarkError.broker(failure.reason) }
+                return progress != .done
+            }
+            dmq_nap(10_000_000)
+        }
     }
 
     /// Connects, and waits until the handshake is done. Any thread.

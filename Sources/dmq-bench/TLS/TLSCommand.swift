@@ -26,6 +26,7 @@ struct TLSCommand {
         ])
 
     private static let handshakeThreads = 4
+    private static let reconnectCount = 1000
     /// Each takes a port, which the kernel keeps for a minute.
     private static let handshakeLimit = 20_000
     /// The longest record of TLS.
@@ -42,7 +43,7 @@ struct TLSCommand {
         case .run(let command):
             let directory = try WorkDirectory(in: command.text("directory"))
             let server = try MeasuredTLSServer(
-                command.textIfGiven("server") ?? BrokerOptions().server, in: directory.path)
+                command.textIfGiven("server") ?? BrokerOptions().server, in: directory)
             let nanoseconds = TrafficOptions.nanoseconds(command.duration("duration"))
             try await TLSCommand(
                 seconds: max(1, nanoseconds / 1_000_000_000), isJSON: command.flag("json"),
@@ -61,7 +62,29 @@ struct TLSCommand {
         if let speed = try encryptionSpeed(cipher) {
             show("openssl speed \(cipher)", [("MB/s", speed)])
         }
-        try measureHandshakes(session.summary)
+        try await measureReconnects()
+        try measureHandshakes(session.summary, group: session.groupName)
+    }
+
+    /// The latency of a producer while many other clients connect.
+    private func measureReconnects() async throws {
+        let arguments = [
+            "--bootstrap", server.plainAddress, "--topic", "beside", "--rate", "1000", "--linger", "0s",
+            "--duration", "\(seconds)s", "--warm-up", "0s",
+        ]
+        let (server, failure) = (server, Locked<(any Error)?>(nil))
+        let clients = try JoinableThread(name: "reconnects") {
+            dmq_nap(200_000_000)
+            do { try server.reconnect(clientCount: Self.reconnectCount) } catch {
+                failure.withLock { $0 = error }
+            }
+        }
+        let result = try await TrafficRun(TrafficOptions(.produce, arguments: arguments)).run()
+        clients.join()
+        if let error = failure.withLock({ $0 }) { throw error }
+        show(
+            "a producer beside \(Self.reconnectCount) new connections",
+            [("ms at p99", Double(result.acknowledgement.percentile(99)) / 1e6)])
     }
 
     /// One producer or consumer of 1 KiB records.
@@ -104,7 +127,7 @@ struct TLSCommand {
         return last.flatMap { Double($0.dropLast()) }.map { $0 / 1000 }
     }
 
-    private func measureHandshakes(_ summary: String) throws {
+    private func measureHandshakes(_ summary: String, group: String?) throws {
         let clock = SystemClock()
         let before = try ProcessorTime.of(pid: server.pid)
         let start = clock.monotonicNanoseconds()
@@ -125,7 +148,7 @@ struct TLSCommand {
         let (done, failed) = counts.withLock { $0 }
         guard failed == 0, done > 0 else { throw BenchmarkError.wrongResult("\(failed) handshakes failed") }
         show(
-            "handshakes, \(summary)",
+            "handshakes, \(summary) \(group ?? "")",
             [
                 ("a second", Double(done) / elapsed),
                 ("ms of the broker's CPU time", broker.total * 1000 / Double(done)),
