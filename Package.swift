@@ -281,7 +281,7 @@ let package = Package(
                 "Security", "KafkaProtocol",
                 "ClusterMetadata",
                 "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-                "ObjectStore", "RemoteLog",
+                "ObjectStore", "RemoteLog", "WebClient",
             ]),
         .target(
             name: "CBaseline", dependencies: ["CShims"], path: "Benchmarks/CBaseline",

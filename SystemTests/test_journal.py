@@ -5,11 +5,14 @@ import contextlib
 import fcntl
 import json
 import os
+import re
+import shutil
 import struct
 import subprocess
 import threading
 import time
 from collections import Counter
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
@@ -227,15 +230,16 @@ def test_an_orderly_stop_under_load_leaves_no_journal(system):
 
 
 @contextlib.contextmanager
-def ramfs(system):
-    """A path on a file system without O_DIRECT. It is mounted in a namespace that ends with the block."""
-    folder = system.new_path("ramfs")
+def volume(system, *arguments):
+    """A path on a new file system. It is mounted in a namespace that ends with the block."""
+    folder = system.new_path("volume")
     folder.mkdir()
-    script = 'mount -t ramfs none "$0" && echo mounted && exec cat'
-    command = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, folder]
+    script = 'mount "$@" && echo mounted && exec cat'
+    user = ["--map-root-user"] if os.geteuid() else []
+    command = ["unshare", *user, "--mount", "sh", "-c", script, "sh", *arguments, folder]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         if not holder.stdout.readline():
-            pytest.skip("mounting ramfs in a namespace is not permitted")
+            pytest.skip("mounting this file system in a namespace is not permitted")
         yield folder.parents[-1] / f"proc/{holder.pid}/root" / folder.relative_to("/")
 
 
@@ -245,7 +249,7 @@ def test_a_log_directory_without_direct_io_has_a_journal_too(system, monkeypatch
         system.run("clang", "-shared", "-fPIC", "-o", library, SCRIPTS / "free_space_stand_in.c").status == 0
     )
     monkeypatch.setenv("LD_PRELOAD", str(library))
-    with ramfs(system) as folder:
+    with volume(system, "-t", "ramfs", "none") as folder:
         with pytest.raises(OSError, match="Invalid argument"):
             os.open(folder / "probe", os.O_CREAT | os.O_WRONLY | os.O_DIRECT)
         data = folder / "data"
@@ -255,6 +259,82 @@ def test_a_log_directory_without_direct_io_has_a_journal_too(system, monkeypatch
             broker.kill()
         assert dump(system, *journals(data))[1]["entry"]
         expect_each_record_once(system.broker(SETTINGS, data), load)
+
+
+class EvenLoad:
+    """Writes one small batch to each partition at a time."""
+
+    def __init__(self, broker, partitions):
+        settings = {"bootstrap.servers": broker.address, "log_level": 0}
+        admin = AdminClient(settings)
+        admin.create_topics([NewTopic(TOPIC, partitions, 1)])[TOPIC].result(PATIENCE_SECONDS)
+        self.mebibytes = 0
+        self._partitions = partitions
+        self._producer = Producer({**settings, "linger.ms": 0, "retry.backoff.max.ms": 100, "retries": 10})
+
+    def write(self):
+        """Returns whether all batches were taken."""
+        errors = []
+        for number in range(self._partitions):
+            self._producer.produce(
+                TOPIC, bytes(16384), partition=number, on_delivery=lambda error, _: errors.append(error)
+            )
+        assert self._producer.flush(PATIENCE_SECONDS) == 0
+        self.mebibytes += errors.count(None) / 64
+        return not any(errors)
+
+
+def test_a_replay_takes_little_memory(system):
+    def peak_mebibytes(broker):
+        return (
+            int(re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{broker.process.pid}/status").read_text())[1]) >> 10
+        )
+
+    data = system.new_path("data")
+    broker = system.broker({"dmq.lanes": "8"}, data)
+    load = EvenLoad(broker, partitions=600)
+    wait_for(
+        "a large journal", lambda: load.write() and sum(j.stat().st_size for j in journals(data)) > 128 << 20
+    )
+    at_work = peak_mebibytes(broker)
+    broker.kill()
+    assert peak_mebibytes(system.broker({"dmq.lanes": "8"}, data)) < at_work + 64
+
+
+def test_a_small_volume_is_full_only_when_records_fill_it(system):
+    with volume(system, "-t", "tmpfs", "-o", "size=256m", "none") as folder:
+        broker = system.broker(SETTINGS, folder / "data")
+        load = EvenLoad(broker, partitions=70)
+        while load.write():
+            pass
+        # Half of the volume is the reserve.
+        assert load.mebibytes > 110
+        wait_for("the removal of the journal", lambda: not journals(folder / "data"))
+        broker.kill()
+
+
+def test_writes_resume_on_btrfs_without_its_periodic_commit(system):
+    if not shutil.which("mkfs.btrfs"):
+        pytest.skip("btrfs-progs is not installed")
+    image = system.new_path("image")
+    image.touch()
+    os.truncate(image, 300 << 20)
+    assert system.run("mkfs.btrfs", image).status == 0
+    with volume(system, "-o", f"loop,commit={2 * PATIENCE_SECONDS}", image) as folder:
+        broker = system.broker(SETTINGS, folder / "data")
+        load = EvenLoad(broker, partitions=4)
+        assert load.write()
+        assert (
+            system.run(
+                "fallocate", "-l", shutil.disk_usage(folder).free - (64 << 20), folder / "other"
+            ).status
+            == 0
+        )
+        wait_for("a refusal", lambda: not load.write())
+        assert system.run("sync", "-f", folder).status == 0
+        (folder / "other").unlink()
+        wait_for("writes", load.write)
+        broker.kill()
 
 
 def overwrite(path, position, content):
@@ -301,11 +381,12 @@ def test_dump_log_prints_a_journal_and_finds_damaged_frames(system, killed):
     # A torn last frame was never acknowledged.
     overwrite(journal, live[-1]["position"] + 20, b"torn")
     assert dump(system, "--verify", journal)[0] == 0
-    overwrite(journal, live[-3]["position"] + 20, b"torn")
+    durable = next(frame for frame in live if frame["sequence"] == live[-2]["durableSequence"])
+    overwrite(journal, durable["position"] + 20, b"torn")
     for options in [[], ["--verify"]]:
         status, lines = dump(system, *options, journal)
         assert status == 1
-        assert [f"frame {live[-3]['sequence']} is damaged" in line["reason"] for line in lines["damage"]] == [
+        assert [f"frame {durable['sequence']} is damaged" in line["reason"] for line in lines["damage"]] == [
             True
         ]
 

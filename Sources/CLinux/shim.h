@@ -10,8 +10,10 @@
 #include <sys/timerfd.h>
 #include <sys/types.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 
 int fallocate(int descriptor, int mode, off_t offset, off_t length);
+int syncfs(int descriptor);
 int sync_file_range(int descriptor, off_t offset, off_t length, unsigned int flags);
 ssize_t preadv2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);
 ssize_t pwritev2(int descriptor, const struct iovec *vectors, int count, off_t offset, int flags);

@@ -126,6 +126,8 @@ extension PartitionLog {
         guard directory.failure == nil, pendingCreation == nil, fileWork.holdCount == 0, !isLeavingLane else {
             return nil
         }
+        // The inventory must not list files that a crash may still lose.
+        if commit.isBeingCreated { return nil }
         // Finish an interrupted truncation first, if the disk has space again.
         if cutTarget != nil || startTarget != nil, (try? checkChangeable()) == nil { return nil }
         if isUntouched {

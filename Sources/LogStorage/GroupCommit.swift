@@ -14,7 +14,7 @@ protocol GroupCommitOwner: AnyObject {
 }
 
 /// Group commit for one log. Collects the appends of one event-loop iteration and writes them with one system
-/// call. All appends that need durability share one fdatasync, or an entry in the lane's `Journal`.
+/// call. All appends that need durability share one fdatasync, or an entry in the `Journal`.
 ///
 /// The log has three end offsets:
 ///
@@ -122,8 +122,11 @@ final class GroupCommit: AppendCompletionHandler {
     }
 
     var syncedEndOffset: Offset { progress.syncedEndOffset }
+    var awaitsJournal: Bool { progress.awaitsJournal }
     /// Whether the files of a roll, or of the new log, are still being synced.
     var hasUnsyncedFiles: Bool { progress.hasUnsyncedFiles }
+
+    var isBeingCreated: Bool { creationSyncs != nil }
 
     /// Whether a write or sync has failed. Nothing more is written until `reset` sets the new log end.
     var hasFailed: Bool { failure != nil }

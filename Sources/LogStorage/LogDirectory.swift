@@ -44,6 +44,7 @@ public final class LogDirectory: @unchecked Sendable {
         var supportsAllocation = true
         /// The volume's size and free space at the last `refreshSpace`.
         var space: VolumeSpace?
+        var shortageHandlers: [@Sendable () -> Void] = []
     }
 
     private let state = Locked(State())
@@ -56,6 +57,8 @@ public final class LogDirectory: @unchecked Sendable {
     private let allocatedSinceLook = Atomic<Int64>(0)
     private let rejectedAppends = Atomic<Int>(0)
     private let journalCount = Atomic<Int>(0)
+    /// The syncs of active segments that appends wait for, of all lanes.
+    let appendSyncCount = Atomic<Int>(0)
     private let onFailure: (@Sendable (LogDirectory, IOError) -> Void)?
 
     /// - Parameters:
@@ -110,6 +113,18 @@ public final class LogDirectory: @unchecked Sendable {
     /// The volume's size and free space, measured about once a second by `watch`. Nil if no measurement has
     /// succeeded yet.
     public var space: VolumeSpace? { state.withLock { $0.space } }
+
+    /// The free space above the reserve at the last measurement.
+    var spareByteCount: Int64 { space?.available.subtractingSaturated(reserveByteCount) ?? .max }
+
+    /// Whether free space is near the reserve, so that none should be held in advance. `checkReserve` measures
+    /// often enough to see that before appends are refused.
+    var isShortOfSpace: Bool { spareByteCount < reserveByteCount / 2 }
+
+    /// Has `handler` called, on any thread, whenever the directory becomes short of space.
+    public func onShortage(_ handler: @escaping @Sendable () -> Void) {
+        state.withLock { $0.shortageHandlers.append(handler) }
+    }
 
     var supportsAllocation: Bool { state.withLock { $0.supportsAllocation } }
 
@@ -219,7 +234,7 @@ public final class LogDirectory: @unchecked Sendable {
         }
     }
 
-    /// A path for a new journal. Each lane has its own, and none is left from before the start.
+    /// A path for a new journal. None is left from before the start.
     func nextJournalPath() -> String {
         LogLayout.path(path, LogLayout.journalName(journalCount.add(1, ordering: .relaxed).oldValue))
     }
@@ -263,9 +278,9 @@ public final class LogDirectory: @unchecked Sendable {
 
     /// Throws if appends must be rejected because free space has fallen below `dmq.disk.reserve.bytes`. Free
     /// space is normally measured once a second, but a fast writer could fill the disk in between. So this
-    /// measures it again whenever half of the reserve's size has been allocated since the last measurement.
+    /// measures it again whenever a quarter of the reserve's size has been allocated.
     func checkReserve(usesReserve: Bool) throws(LogError) {
-        guard reserveByteCount > 0, allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 2
+        guard reserveByteCount > 0, allocatedSinceLook.load(ordering: .relaxed) >= reserveByteCount / 4
         else { return }
         refreshSpace()
         try checkAcceptsAppends(usingReserve: usesReserve)
@@ -275,12 +290,17 @@ public final class LogDirectory: @unchecked Sendable {
     func refreshSpace() {
         allocatedSinceLook.store(0, ordering: .relaxed)
         guard failure == nil, let space = try? fileSystem.space(at: path) else { return }
+        let wasShort = isShortOfSpace
         let room: Room? = change { state in
             state.space = space
             let room = self.room(of: space, before: state.room)
             if room == state.room { return nil }
             state.room = room
             return room
+        }
+        if isShortOfSpace, !wasShort || room != nil {
+            recycledFiles.removeAll()
+            for handler in state.withLock({ $0.shortageHandlers }) { handler() }
         }
         guard let room else { return }
         if room != .enough { recycledFiles.removeAll() }

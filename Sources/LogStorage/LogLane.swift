@@ -34,9 +34,12 @@ public final class LogLane {
     /// Whether any log has a postponed sync.
     public private(set) var holdsBack = false
     private var waves: [SyncWave] = []
-    private let journalOptions: JournalOptions
+    private let sharedJournals: Journals?
+    /// Is called on any thread when a journal has news, and must bring about a call of `poll`. Set it before
+    /// the first log is added.
+    public var wake: @Sendable () -> Void = {}
     /// One for each log directory with logs that may use it.
-    private(set) var journals: [Journal] = []
+    private(set) var journals: [LaneJournal] = []
     /// Whether postponed writes of journals may start during the current flush.
     private var releasesJournals = false
     /// True while the logs are used by a thread that does not own `queue`. That thread may add I/O requests
@@ -45,12 +48,14 @@ public final class LogLane {
     public var isQueueAway = false
 
     /// Creates a lane without logs.
-    /// - Parameter seed: seeds the random jitter that spreads segment rolls over time.
+    /// - Parameters:
+    ///   - journals: without them, logs always sync their segments.
+    ///   - seed: seeds the random jitter that spreads segment rolls over time.
     public init(
         queue: any AppendQueue, timeSource: any TimeSource, appendMethod: AppendMethod = .direct,
-        journalOptions: JournalOptions = JournalOptions(), seed: UInt64 = 0
+        journals: Journals? = nil, seed: UInt64 = 0
     ) {
-        self.journalOptions = journalOptions
+        sharedJournals = journals
         self.queue = queue
         self.timeSource = timeSource
         self.appendMethod = appendMethod
@@ -104,7 +109,11 @@ public final class LogLane {
         flushJournals()
         isFlushing = false
         if !isQueueAway && queue.pendingCount > 0 { queue.submit() }
-        for wave in waves { wave.isAppending = false }
+        index = 0
+        while index < waves.count {
+            waves[index].isAppending = false
+            index += 1
+        }
     }
 
     /// Updates the flags that say whether syncs are postponed. Called at the end of a flush, when only the
@@ -119,7 +128,7 @@ public final class LogLane {
         while index < journals.count {
             if journals[index].isReady {
                 // Entries already collect while a frame is in flight, so only a stream is worth waiting for.
-                if holdsSyncs && !releasesJournals && (journals[index].mayDelay || isQueueAway) {
+                if holdsSyncs && !releasesJournals && journals[index].mayDelay {
                     holdsBack = true
                     owesSyncs = true
                 } else {
@@ -154,22 +163,34 @@ public final class LogLane {
         return made
     }
 
-    /// This lane's journal in `directory`. It gets a file only when it is needed.
-    func journal(of directory: LogDirectory) -> Journal {
+    /// This lane's side of the journal in `directory`.
+    func journal(of directory: LogDirectory) -> LaneJournal? {
         if let known = journals.first(where: { $0.directory === directory }) { return known }
-        let made = Journal(wave(of: directory), queue: queue, options: journalOptions)
+        guard let shared = sharedJournals?.journal(of: directory) else { return nil }
+        let made = LaneJournal(shared, on: self)
         journals.append(made)
         return made
     }
 
-    /// For each log directory, what the journal of this lane (thread) has done.
-    public var journalStatistics: [(path: String, statistics: JournalStatistics)] {
-        journals.map { ($0.directory.path, $0.statistics) }
+    /// - Returns: whether a journal had news for this lane.
+    func takeJournalNews() -> Bool {
+        var (index, hasNews) = (0, false)
+        while index < journals.count {
+            if journals[index].takeNews() { hasNews = true }
+            index += 1
+        }
+        return hasNews
     }
 
-    /// For each log directory, a histogram of how long the syncs of this lane (thread) took.
+    /// What the journals have done. Each of them is listed by only one lane (thread).
+    public var journalStatistics: [(path: String, statistics: JournalStatistics)] {
+        journals.filter(\.isReporter).map { ($0.directory.path, $0.shared.figures.statistics) }
+    }
+
+    /// Histograms of how long the syncs of this lane (thread) took, and the writes of those journals.
     public var syncTimes: [(path: String, times: HistogramTable)] {
         waves.map { ($0.directory.path, $0.times.separated()) }
+            + journals.filter(\.isReporter).map { ($0.directory.path, $0.shared.figures.writeTimes) }
     }
 
     /// Handles completed asynchronous writes and syncs. If some are in flight but none has completed, waits
@@ -177,7 +198,7 @@ public final class LogLane {
     /// - Returns: the number of completions handled.
     @discardableResult
     public func poll(waitNanoseconds: UInt64?) -> Int {
-        let delivered = queue.poll(waitNanoseconds: waitNanoseconds)
+        let delivered = queue.poll(waitNanoseconds: waitNanoseconds) + (takeJournalNews() ? 1 : 0)
         if !dirtyLogs.isEmpty || delivered > 0 && !journals.isEmpty { flush() }
         return delivered
     }

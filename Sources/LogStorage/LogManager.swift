@@ -159,7 +159,24 @@ public final class LogManager: RecoveryPointKeeper {
     /// descriptors.
     public func retryDeletions() {
         deletions.retry()
-        for journal in lane.journals { journal.advance() }
+        for journal in lane.journals {
+            journal.shared.retry()
+            journal.advance()
+        }
+    }
+
+    /// Frees what is only reserved in log directories that are short of space: their journals, and the
+    /// preallocated ends of active segments.
+    public func giveBackSpace() {
+        for journal in lane.journals where journal.directory.isShortOfSpace { journal.shared.giveBackSpace() }
+        for log in logs.values where log.directory.isShortOfSpace {
+            let segment = log.segments.active
+            guard segment.allocatedByteCount - segment.byteCount > LogSegment.pageByteCount,
+                !segment.isSealed,
+                !log.hasFileWork, log.cutTarget == nil, (try? log.checkUsable()) != nil
+            else { continue }
+            do { try segment.trim() } catch { _ = log.directory.writeFailed(error) }
+        }
     }
 
     public func lowerRecoveryPoint(of log: PartitionLog, to offset: Offset) throws(LogError) {

@@ -272,7 +272,8 @@ final class LogSegment {
     /// sync then has to allocate, and a full disk is detected before offsets are assigned.
     func allocate(for byteCount: Int, _ configuration: LogConfiguration) throws(IOError) {
         let needed = self.byteCount + Int64(byteCount)
-        let step = min(max(allocatedByteCount, Self.smallestAllocation), Self.largestAllocation)
+        let largest = min(Self.largestAllocation, place.directory.spareByteCount / Self.spaceDivisor)
+        let step = min(max(allocatedByteCount, Self.smallestAllocation), max(largest, Self.pageByteCount))
         let generous = min(
             max(allocatedByteCount + step, needed), max(Int64(configuration.segmentByteCount), needed))
         let file = try self.file()
@@ -295,6 +296,9 @@ final class LogSegment {
     static let smallestAllocation: Int64 = 64 << 10
     /// The largest preallocation step. At this size, allocating costs less than 1 % of writing.
     static let largestAllocation: Int64 = 16 << 20
+    /// A step takes at most this fraction of the spare space, so that thousands of logs can grow evenly.
+    private static let spaceDivisor: Int64 = 2048
+    static let pageByteCount: Int64 = 4096
 
     /// Updates size, timestamps and indexes for a batch appended to the segment. As in Kafka, an index entry
     /// holds the batch's last offset and its start position, and is added once per `indexInterval` bytes.

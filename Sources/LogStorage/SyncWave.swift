@@ -1,4 +1,5 @@
 internal import Base
+internal import Synchronization
 
 /// Tracks the syncs of active segments that one lane (thread) has in flight in one log directory.
 ///
@@ -8,10 +9,15 @@ internal import Base
 final class SyncWave {
     let directory: LogDirectory
     private let timeSource: any TimeSource
-    /// A histogram of how long syncs took, including those of rolls and the writes of the journal.
+    /// A histogram of how long syncs took, including those of rolls.
     private(set) var times = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
     /// The number of active-segment syncs in flight.
-    var count = 0 { didSet { syncs.note(count - oldValue) } }
+    var count = 0 {
+        didSet {
+            syncs.note(count - oldValue)
+            directory.appendSyncCount.add(count - oldValue, ordering: .relaxed)
+        }
+    }
     /// Whether postponed syncs may start during the current flush.
     var isReleased = false
     /// The files and directories that stay open until the syncs of rolls and new logs have completed.
@@ -22,8 +28,7 @@ final class SyncWave {
             if isAppending != oldValue { appends.note(isAppending ? 1 : -1) }
         }
     }
-    /// Counts the syncs above, and the writes of the journal.
-    let syncs: DiskActivity.Meter
+    private let syncs: DiskActivity.Meter
     private let appends: DiskActivity.Meter
 
     /// Beyond this many, the lane does such syncs itself: a burst must not use up the file descriptors.

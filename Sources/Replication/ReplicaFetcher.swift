@@ -32,6 +32,9 @@ final class ReplicaFetcher {
     /// While the next poll waits for syncs: when it is sent without them.
     private var syncWaitEnd: Duration?
     private static let longestSyncWait: Duration = .milliseconds(5)
+    private static let longestJournalWait: Duration = .milliseconds(1)
+    /// A journal whose writes take longer gets further records while they run.
+    private static let quickJournalNanoseconds: UInt64 = 500_000
 
     /// The leader remembers what a session asks for; its epoch counts the requests.
     private struct Session {
@@ -192,18 +195,27 @@ final class ReplicaFetcher {
         }
     }
 
-    /// Whether the next poll waits for syncs. It then reports them and asks for all records that have come
-    /// meanwhile, which spares a report for each sync. Records that came earlier would have to wait for the
-    /// next sync anyway. The first poll of a session does not wait: a new leader has to hear of its
-    /// followers.
+    /// How long the next poll may wait for syncs. It then reports them and asks for all records that have come
+    /// meanwhile, which spares a request. While a log syncs its segment, further records would have to wait
+    /// anyway. A journal takes them at once, so only a quick one is awaited.
+    private var syncWait: Duration? {
+        var wait: Duration?
+        for replica in noted where isActive(replica) && replica.awaitsSync(nodeID: context.nodeID) {
+            if let time = replica.log.awaitedJournalNanoseconds {
+                return time < Self.quickJournalNanoseconds ? Self.longestJournalWait : nil
+            }
+            wait = Self.longestSyncWait
+        }
+        return wait
+    }
+
+    /// The first poll of a session does not wait: a new leader has to hear of its followers.
     private func awaitsSyncs(_ now: Duration) -> Bool {
-        guard session.epoch > 0,
-            noted.contains(where: { isActive($0) && $0.awaitsSync(nodeID: context.nodeID) })
-        else {
+        guard session.epoch > 0, let wait = syncWait else {
             syncWaitEnd = nil
             return false
         }
-        let end = syncWaitEnd ?? now + Self.longestSyncWait
+        let end = syncWaitEnd ?? now + wait
         syncWaitEnd = now < end ? end : nil
         return now < end
     }

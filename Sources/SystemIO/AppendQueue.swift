@@ -42,8 +42,7 @@ public protocol AppendQueue: AnyObject {
     var hasDeliverableEvents: Bool { get }
 
     /// Queues a write of the slices one after the other at `position`; short writes are continued. Event
-    /// `written`, then, with `thenSync`, event `synced`. A file of `OpenMode.createSynced` needs `thenSync`;
-    /// the caller's thread never waits for its writes.
+    /// `written`, then, with `thenSync`, event `synced`.
     func write(
         _ slices: [BufferSlice], to file: any File, at position: Int64, thenSync: Bool,
         _ token: CompletionToken, _ handler: any AppendCompletionHandler)

@@ -10,6 +10,18 @@ public struct DiskCounters: Sendable, Equatable {
         self.requestCount = requestCount
     }
 
+    /// The write requests, flushes and written bytes among them. Linux counts a request that only asks for a
+    /// flush as a write too. Nil if the device is not listed.
+    public private(set) var writes: Writes?
+
+    /// See `writes`.
+    public struct Writes: Sendable, Equatable {
+        public let requestCount: UInt64
+        /// 0 before Linux 5.5.
+        public let flushCount: UInt64
+        public let byteCount: UInt64
+    }
+
     /// Finds a device in the text of /proc/diskstats. File systems such as overlayfs, btrfs and ZFS have a
     /// device number that is not listed: they get the sum of all disks, which includes theirs.
     init(statistics: String, device: UInt64) {
@@ -17,12 +29,15 @@ public struct DiskCounters: Sendable, Equatable {
         let major = (device >> 8) & 0xFFF
         let minor = (device & 0xFF) | ((device >> 12) & 0xF_FF00)
         for line in statistics.split(separator: "\n") {
-            let fields = line.split(separator: " ").prefix(10).map { UInt64($0) ?? 0 }
-            guard fields.count == 10 else { continue }
+            let fields = line.split(separator: " ").prefix(19).map { UInt64($0) ?? 0 }
+            guard fields.count >= 10 else { continue }
             let bytes = fields[5].addingSaturated(fields[9]).multipliedSaturated(by: Self.sectorByteCount)
             let requests = fields[3].addingSaturated(fields[7])
             if fields[0] == major && fields[1] == minor {
                 self = DiskCounters(byteCount: bytes, requestCount: requests)
+                writes = Writes(
+                    requestCount: fields[7], flushCount: fields.count > 18 ? fields[18] : 0,
+                    byteCount: fields[9].multipliedSaturated(by: Self.sectorByteCount))
                 return
             }
             byteCount = byteCount.addingSaturated(bytes)

@@ -218,6 +218,9 @@ public protocol FileSystem: AnyObject, Sendable {
 
     func space(at path: String) throws(IOError) -> VolumeSpace
 
+    /// Has the blocks of removed files counted as free now. May wait for the disk.
+    func releaseFreedSpace(at path: String)
+
     /// Returns a function that reads the counters of the disk with `path`, and never waits for that disk.
     func diskCounters(at path: String) -> @Sendable () -> DiskCounters
 
@@ -232,6 +235,9 @@ public protocol FileSystem: AnyObject, Sendable {
 extension FileSystem {
     /// Does nothing: a file system without users.
     public func makePrivate(_ path: String) throws(IOError) {}
+
+    /// Does nothing: a file system that frees blocks at once.
+    public func releaseFreedSpace(at path: String) {}
 
     /// Counts nothing: a file system without a device.
     public func diskCounters(at path: String) -> @Sendable () -> DiskCounters { { DiskCounters() } }

@@ -12,7 +12,7 @@ final class PosixDirectory: OpenDirectory {
     var path: String { file.path }
 
     func sync() throws(IOError) {
-        file.disturbed?.waitToSync()
+        file.waitForDisturbedSync()
         guard let errno = file.syncMethod.sync(file.descriptor) else { return }
         if let failure = file.syncMethod.failure(errno, path: path) { throw failure }
     }

@@ -9,6 +9,8 @@ public final class PosixFile: File {
     let refusesSendfile = Atomic(false)
     /// The result of `device`; 0 before its first use.
     private let knownDevice = Atomic<UInt64>(0)
+    /// The bytes written since the last sync; only counted if the disk is disturbed.
+    private let unsyncedByteCount = Atomic(0)
     public let path: String
     private let owned: OwnedDescriptor
     /// Whether the descriptor may be written. The kernel answers EBADF to a write on a read-only descriptor,
@@ -65,8 +67,12 @@ public final class PosixFile: File {
 
     public func write(_ slices: [BufferSlice], at position: Int64) throws(IOError) {
         try checkWritable(.write)
-        disturbed?.waitToWrite()
         var cursor = WriteCursor(slices)
+        if let disturbed {
+            disturbed.waitToWrite()
+            unsyncedByteCount.add(cursor.remaining, ordering: .relaxed)
+            if syncMethod == .byWrite { waitForDisturbedSync() }
+        }
         var place = position
         while cursor.remaining > 0 {
             let written = try SystemCall.run(.write, path) {
@@ -82,6 +88,17 @@ public final class PosixFile: File {
             cursor.advance(by: written, in: slices)
             place += Int64(written)
         }
+    }
+
+    func waitForDisturbedSync() {
+        disturbed?.waitToSync()
+        waitForModelledSync()
+    }
+
+    func waitForModelledSync() {
+        disturbed?.waitForVolume(
+            byteCount: unsyncedByteCount.exchange(0, ordering: .relaxed),
+            changesMetadata: syncMethod != .byWrite)
     }
 
     func checkWritable(_ operation: IOOperation) throws(IOError) {
@@ -109,7 +126,7 @@ public final class PosixFile: File {
     }
 
     public func sync(_ kind: SyncKind) throws(IOError) {
-        disturbed?.waitToSync()
+        waitForDisturbedSync()
         _ = try SystemCall.run(.sync, path) {
             switch kind {
             case .data: fdatasync(descriptor)
@@ -124,7 +141,8 @@ public final class PosixFile: File {
         if byteCount < 0 || Int64(byteCount) > fileByteCount {
             throw IOError(.map, path, .invalidArgument)
         }
-        return try PosixMapping.region(descriptor: descriptor, path: path, byteCount: byteCount, access)
+        return try PosixMapping.region(
+            descriptor: descriptor, path: path, byteCount: byteCount, access, disturbed: disturbed)
     }
 
     public func advise(_ advice: AccessAdvice, _ range: Range<Int64>) {

@@ -1,4 +1,5 @@
 internal import Base
+internal import CLinux
 internal import CShims
 internal import Glibc
 
@@ -139,6 +140,18 @@ public final class PosixFileSystem: FileSystem {
         let available = disturbed?.disturbance == .full ? 0 : Int64(status.f_bavail) * unit
         return VolumeSpace(available: available, total: Int64(status.f_blocks) * unit)
     }
+
+    /// btrfs keeps freed blocks until its next commit, which by default is up to 30 s away.
+    public func releaseFreedSpace(at path: String) {
+        guard let directory = try? Self.openDescriptor(.open, path, O_RDONLY | O_DIRECTORY) else { return }
+        var status = statfs()
+        guard SystemCall.once({ fstatfs(directory.rawValue, &status) }) == nil,
+            status.f_type == Self.btrfsMagic
+        else { return }
+        _ = SystemCall.once { syncfs(directory.rawValue) }
+    }
+
+    private static let btrfsMagic = 0x9123_683E
 
     public func diskCounters(at path: String) -> @Sendable () -> DiskCounters {
         var status = stat()

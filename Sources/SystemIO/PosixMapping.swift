@@ -10,8 +10,10 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
     private let path: String
     /// Turns SIGBUS into an entry of `MappingFaults`.
     private let faultGuard: OpaquePointer
+    private let disturbed: DisturbedDisk?
 
-    private init(base: UnsafeMutableRawPointer, byteCount: Int, path: String) {
+    private init(base: UnsafeMutableRawPointer, byteCount: Int, path: String, _ disturbed: DisturbedDisk?) {
+        self.disturbed = disturbed
         self.base = base
         self.byteCount = byteCount
         self.path = path
@@ -21,7 +23,7 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
     /// Maps the first `byteCount` bytes of an open file, shared. Zero bytes map nothing, which the kernel
     /// would refuse.
     static func region(
-        descriptor: Int32, path: String, byteCount: Int, _ access: MapAccess
+        descriptor: Int32, path: String, byteCount: Int, _ access: MapAccess, disturbed: DisturbedDisk? = nil
     ) throws(IOError) -> MappedRegion {
         let protection = access == .read ? PROT_READ : PROT_READ | PROT_WRITE
         let base: UnsafeMutableRawPointer
@@ -30,7 +32,7 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
         } else {
             base = try SystemCall.map(path) { mmap(nil, byteCount, protection, MAP_SHARED, descriptor, 0) }
         }
-        let owner = PosixMapping(base: base, byteCount: byteCount, path: path)
+        let owner = PosixMapping(base: base, byteCount: byteCount, path: path, disturbed)
         return MappedRegion(base: base, byteCount: byteCount, owner: owner)
     }
 
@@ -51,6 +53,8 @@ final class PosixMapping: MappingOwner, @unchecked Sendable {
             range.lowerBound >= 0 && range.upperBound <= byteCount,
             "sync of \(range) in a mapping of \(byteCount) bytes")
         if range.isEmpty { return }
+        // An index grows by less than a page between two syncs.
+        disturbed?.waitForVolume(byteCount: PageResidency.pageByteCount, changesMetadata: false)
         // msync wants its start on a page.
         let start = range.lowerBound & ~(PageResidency.pageByteCount - 1)
         _ = try SystemCall.run(.sync, path) { msync(base + start, range.upperBound - start, MS_SYNC) }

@@ -24,8 +24,7 @@ enum SyncMethod {
     /// The failure that the kernel's error of a sync stands for; nil if it is none.
     func failure(_ errno: Errno, path: String) -> IOError? {
         switch self {
-        case .data: SystemCall.failure(.sync, path, errno)
-        case .byWrite: SystemCall.failure(.write, path, errno)
+        case .data, .byWrite: SystemCall.failure(.sync, path, errno)
         // Some file systems, such as shared folders of virtual machines, have no sync of directories: names
         // are as durable there as they can be.
         case .directory: errno == .invalidArgument ? nil : SystemCall.failure(.syncDirectory, path, errno)

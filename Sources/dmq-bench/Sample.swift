@@ -41,6 +41,9 @@ struct Sample {
     var clientSeconds: Double?
     /// Of one node; nil if they were not counted.
     var logChanges: dmq_log_changes?
+    var diskWork = DiskWork()
+    /// By how many of the disk's sync times p50 and p99 exceed those of page-cache durability.
+    var addedSyncTimes: (median: Double, tail: Double, syncNanoseconds: UInt64)?
     /// What a consumer of old records got.
     var backfillByteCount: UInt64 = 0
     /// What a server read from the disk; nil if it is unknown.

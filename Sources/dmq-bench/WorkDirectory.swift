@@ -24,6 +24,13 @@ final class WorkDirectory {
         try fileSystem.removeDirectory(directory)
     }
 
+    /// Creates a file that only its owner can read.
+    func write(_ text: String, to path: String) throws(IOError) {
+        let file = try fileSystem.open(path, .createNew)
+        try fileSystem.makePrivate(path)
+        try file.write([BufferSlice(IOBuffer(copying: Array(text.utf8)))], at: 0)
+    }
+
     /// Makes a new, empty directory under a name.
     func makeDirectory(_ name: String) throws(IOError) -> String {
         let directory = "\(path)/\(name)"

@@ -41,7 +41,10 @@ struct JournalComparison {
 
     /// The live entries that no revocation has voided, by the paths of their segments.
     private func replayedEntries(_ contents: JournalContents) -> [String: [JournalEntry]] {
-        Dictionary(grouping: contents.replayedEntries().joined()) { $0.segmentPath(besideJournal: path) }
+        var entries: [JournalEntry] = []
+        // The contents are in memory, so no read can fail.
+        try? ReplayPlan(contents).forEachPart { entries += $0.joined() }
+        return Dictionary(grouping: entries) { $0.segmentPath(besideJournal: path) }
     }
 
     private func missingBatches(

@@ -90,6 +90,7 @@ struct JournalDump {
                 DumpField("sequence", Int64(clamping: frame.sequence)),
                 DumpField("firstLiveSequence", Int64(clamping: frame.firstLiveSequence)),
                 DumpField("isLive", isLive),
+                DumpField("durableSequence", Int64(clamping: frame.durableSequence)),
             ])
         guard let entries = try? contents.entries(of: frame) else {
             let reason = "the checksum of frame \(frame.sequence) is right, but its entries are malformed"

@@ -10,8 +10,10 @@ extension JournalOptions {
         options.demandCount = generator.chance(1, in: 8) ? 1 << 30 : Int(generator.next() % 2)
         options.bulkByteCount = 256 << Int(generator.next() % 6)
         options.frameByteCount = 8 << 10
-        options.growthByteCount = 20 << 10
-        options.maximumByteCount = 20 << (10 + Int(generator.next() % 4))
+        options.growthByteCount = 40 << 10
+        options.zeroedByteCount = 16 << 10
+        options.overlapNanoseconds = 100_000
+        options.maximumByteCount = 40 << (10 + Int(generator.next() % 4))
         options.writeBackByteCount = 4 << 10
         return options
     }

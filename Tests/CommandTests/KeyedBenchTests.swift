@@ -62,6 +62,20 @@ struct KeyedBenchTests {
         }
     }
 
+    @Test("on a modelled volume a run reports sync times, the journal's work and the way to a consumer")
+    func modelledDisk() throws {
+        let figures = try #require(
+            smoke(
+                "keyed", "--nodes", "1", "--pace", "rate", "--disk", "cloud", "--lanes", "3", "--consumers",
+                "1"
+            ).first)
+        #expect(figures["sync time of the disk"]?["median"] as? Double == 1000)
+        #expect(figures["added to p50"] != nil && figures["write requests"] == nil)
+        // No frame can take less than the volume's millisecond, and at most four overlap.
+        #expect((1...4000).contains(figures["frames of a journal"]?["median"] as? Double ?? 0))
+        #expect(try medians("end to end p50", figures).allSatisfy { $0 > 0 })
+    }
+
     @Test("three nodes without a rate limit are compared with another build")
     func unlimited() throws {
         let results = try smoke(
@@ -114,6 +128,7 @@ struct KeyedBenchTests {
             one.keyed.points == [KeyedPoint(nodeCount: 3, partitionCount: 2000, rate: 70, batchByteCount: 1)])
         #expect(one.keyedFault == nil && one.fault?.contains("--partitions") == true)
         #expect(try parse("--pace", "unlimited", "--rate", "70").keyedFault?.contains("--rate") == true)
+        #expect(try parse("--kafka", "/nowhere").keyedFault?.contains("kafka-server-start.sh") == true)
         #expect(try parse("--duration", "0s").keyedFault?.contains("--duration") == true)
         #expect(try parse("--record-bytes", "4").keyedFault?.contains("--record-bytes") == true)
     }

@@ -16,11 +16,15 @@ let journalFuzzers = [
 private func fuzzJournal(_ input: [UInt8]) throws {
     try withFile(of: input) { fileSystem, path in
         let contents = try JournalContents(reading: try fileSystem.open(path, .read))
-        let sequences = contents.liveFrames.map(\.sequence)
+        let sequences = contents.liveFrames.map(\.sequence).filter {
+            $0 <= contents.frames.last?.durableSequence ?? 0
+        }
         guard contents.damage != nil || zip(sequences, sequences.dropFirst()).allSatisfy({ $0 &+ 1 == $1 })
         else {
-            throw FuzzFailure("a gap between live frames is not reported")
+            throw FuzzFailure("a gap between durable frames is not reported")
         }
+        try ReplayPlan(JournalContents(reading: try fileSystem.open(path, .read), keepsBytes: false))
+            .forEachPart { _ in }
         for frame in contents.frames {
             for entry in try contents.entries(of: frame) {
                 guard entry.batches.range.upperBound <= frame.position + frame.byteCount else {
@@ -38,7 +42,7 @@ private func fuzzJournal(_ input: [UInt8]) throws {
 private func journal(_ frames: [[UInt8]]) -> [UInt8] {
     let salt: UInt64 = 0x5A17
     var header = ByteWriter()
-    header.write(UInt32(1))
+    header.write(UInt32(2))
     header.write(salt)
     var bytes = blocks("DMQJ", header.bytes)
     for (index, entries) in frames.enumerated() {
@@ -46,8 +50,9 @@ private func journal(_ frames: [[UInt8]]) -> [UInt8] {
         frame.write(salt)
         frame.write(UInt64(index + 1))
         frame.write(UInt64(1))
-        frame.write(UInt32(36 + entries.count))
-        bytes += blocks("DMQF", frame.bytes + entries)
+        frame.write(UInt32(44 + entries.count))
+        frame.write(UInt64(index))
+        bytes += blocks("DMQG", frame.bytes + entries)
     }
     return bytes
 }

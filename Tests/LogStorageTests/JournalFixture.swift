@@ -13,6 +13,8 @@ final class JournalFixture {
     private(set) var manager: LogManager!
     private(set) var logs: [PartitionLog] = []
     private var options = JournalOptions()
+    private var journals: Journals?
+    private var otherLanes: [LogManager] = []
     private var generator = SeededGenerator(seed: 1)
 
     static let journalPath = "/data/dmq-journal-0"
@@ -22,6 +24,7 @@ final class JournalFixture {
     init(logCount: Int = 1, journalByteCount: Int = 256 << 10) throws {
         disk = SimulatedDisk(trace: trace)
         options.demandCount = 0
+        (options.zeroedByteCount, options.overlapNanoseconds) = (0, 0)
         options.bulkByteCount = 16 << 10
         options.growthByteCount = journalByteCount
         options.maximumByteCount = journalByteCount
@@ -56,9 +59,9 @@ final class JournalFixture {
         guard let fileSystem = manager.store.directories[0].directory.fileSystem as? SimulatedFileSystem
         else { throw LogError.closed(path: "/data") }
         let queue = SimulatedAppendQueue(fileSystem, seed: 2)
-        return LogManager(
-            store: manager.store, lane: LogLane(queue: queue, timeSource: disk.clock, journalOptions: options)
-        )
+        let lane = LogLane(queue: queue, timeSource: disk.clock, journals: journals)
+        otherLanes.append(LogManager(store: manager.store, lane: lane))
+        return otherLanes[otherLanes.count - 1]
     }
 
     func append(_ text: String, to log: PartitionLog) throws { try append(Array(text.utf8), to: log) }
@@ -76,9 +79,11 @@ final class JournalFixture {
         }
     }
 
-    func settle() {
-        lane.flush()
-        while lane.queue.pendingCount > 0 { lane.poll(waitNanoseconds: nil) }
+    /// Runs some lanes, or all, until they have nothing to do.
+    func settle(_ managers: [LogManager]? = nil) {
+        let lanes = (managers ?? [manager] + otherLanes).map(\.lane)
+        for lane in lanes { lane.flush() }
+        while lanes.contains(where: { $0.poll(waitNanoseconds: nil) > 0 }) {}
     }
 
     /// What the disk is asked for during `body`.
@@ -115,8 +120,9 @@ final class JournalFixture {
             LogStoreConfiguration(directoryPaths: ["/data"]), fileSystem: fileSystem, timeSource: disk.clock,
             logger: sink.logger(), newID: { UniqueID(high: 5, low: 6) })
         let queue = SimulatedAppendQueue(fileSystem, seed: 1)
+        (journals, otherLanes) = (Journals(options: options, makeRunner: SimulatedJobRunner.maker(queue)), [])
         let manager = LogManager(
-            store: store, lane: LogLane(queue: queue, timeSource: disk.clock, journalOptions: options))
+            store: store, lane: LogLane(queue: queue, timeSource: disk.clock, journals: journals))
         self.manager = manager
         let choice = FoundLogChoice.open(Self.settings, Self.topicID)
         logs = try store.recoverLogs(

@@ -57,7 +57,7 @@ struct JournalReplayTests {
         let block = JournalFormat.blockByteCount
         let forged = IOBuffer(byteCount: JournalFormat.frameHeaderByteCount)
         JournalFormat.storeFrameHeader(
-            salt: 0, sequence: 99, firstLiveSequence: 99, byteCount: forged.byteCount, in: forged)
+            salt: 0, .init(sequence: 99, firstLiveSequence: 99), byteCount: forged.byteCount, in: forged)
         let bytes = forged.bytes.withUnsafeBytes { Array($0) }
         // The value ends one byte before its batch does, and the forged frame has to begin a block.
         let overhead =
@@ -120,7 +120,7 @@ struct JournalReplayTests {
         try node.acknowledge("a")
         node.crash()
         var bytes = try #require(node.disk.writtenBytes(JournalFixture.journalPath))
-        bytes[11] = 2
+        bytes[11] = 3
         let checked = IOBuffer(
             copying: Array(bytes[JournalFormat.checkedStart..<JournalFormat.fileHeaderByteCount]))
         withUnsafeBytes(of: CRC32C.checksum(checked.bytes).bigEndian) {
@@ -128,7 +128,7 @@ struct JournalReplayTests {
         }
         node.disk.plant(JournalFixture.journalPath, bytes)
         let error = #expect(throws: LogStoreError.self) { try node.start() }
-        #expect(error?.description.contains("journal version 2 is not known") == true)
+        #expect(error?.description.contains("journal version 3 is not known") == true)
         #expect(node.disk.writtenBytes(JournalFixture.journalPath) == bytes)
     }
 }

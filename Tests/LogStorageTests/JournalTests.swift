@@ -45,9 +45,31 @@ struct JournalTests {
         #expect(node.statistics.overflowCount > 0 && node.statistics.entryCount > 3)
     }
 
+    @Test(
+        "near the reserve, the journal and the preallocated space are given back before appends are refused")
+    func givesBackSpace() throws {
+        let node = try JournalFixture(logCount: 4)
+        try node.acknowledge("a")
+        let (directory, isTold) = (node.logs[0].directory, Locked(false))
+        directory.onShortage { isTold.withLock { $0 = true } }
+        node.disk.setCapacity(directory.reserveByteCount * 5 / 4)
+        directory.watch()
+        #expect(isTold.withLock { $0 } && !directory.lacksRoom)
+        node.manager.giveBackSpace()
+        node.settle()
+        try node.acknowledge("b")
+        #expect(!node.disk.allPaths.contains { $0.contains("dmq-journal") })
+        #expect(
+            node.disk.writtenBytes(JournalFixture.segmentPath(3))?.count
+                == Int(node.logs[3].segments[0].byteCount))
+        node.crash()
+        try node.start()
+        #expect(try node.texts() == ["first", "a", "b"])
+    }
+
     @Test("a failed sync of a checkpoint takes the directory offline, and the journal restores the records")
     func failedCheckpoint() throws {
-        let node = try JournalFixture(journalByteCount: 32 << 10)
+        let node = try JournalFixture(journalByteCount: 40 << 10)
         node.disk.install(
             DiskFaultPlan([
                 DiskFault([.sync], paths: .hasSuffix(".log"), trigger: .nth(1), effect: .fail(.inputOutput))
@@ -101,6 +123,7 @@ struct JournalTests {
             #expect(log.syncedEndOffset == Offset(1))
             node.settle()
         }.filter { $0.operation == .sync || $0.operation == .syncDirectory }
+            .filter { $0.subject != JournalFixture.journalPath }
         #expect(syncs.count > 5 && syncs.allSatisfy { $0.detail == "queued" }, "\(syncs)")
         node.crash()
         try node.start()
@@ -159,7 +182,7 @@ struct JournalTests {
         options.growthByteCount = 2 << 20
         let lane = LogLane(
             queue: try AppendQueues.make(choice, log: .silent), timeSource: SystemClock(),
-            journalOptions: options)
+            journals: Journals(options: options))
         let manager = LogManager(store: store, lane: lane)
         defer { manager.close() }
         let log = try manager.create(
@@ -173,7 +196,9 @@ struct JournalTests {
                 let batch = batches[Int(log.logEndOffset.rawValue)]
                 _ = try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(1), durably: true)
                 lane.flush()
-                while lane.queue.pendingCount > 0 { lane.poll(waitNanoseconds: nil) }
+                while log.syncedEndOffset < log.logEndOffset || lane.journals[0].progress.state != .open {
+                    if lane.poll(waitNanoseconds: nil) == 0 { usleep(100) }
+                }
                 left -= 1
             }
         }

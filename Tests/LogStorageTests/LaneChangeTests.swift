@@ -10,13 +10,11 @@ import Testing
 struct LaneChangeTests {
     private let partition = TopicPartition(topic: "events", partition: 0)
 
-    private func settle(_ manager: LogManager) {
-        manager.lane.flush()
-        while manager.lane.queue.pendingCount > 0 { manager.lane.poll(waitNanoseconds: nil) }
-    }
-
     /// - Parameter meanwhile: called between two steps.
-    private func move(from source: LogManager, to target: LogManager, meanwhile: () throws -> Void = {})
+    private func move(
+        from source: LogManager, to target: LogManager, of node: JournalFixture,
+        meanwhile: () throws -> Void = {}
+    )
         throws
     {
         for _ in 0..<10 {
@@ -25,7 +23,7 @@ struct LaneChangeTests {
                 return
             }
             try meanwhile()
-            settle(source)
+            node.settle()
         }
         Issue.record("the log does not come to rest")
     }
@@ -48,10 +46,10 @@ struct LaneChangeTests {
                 for (source, target) in [(first, second), (second, first), (first, second)] {
                     for _ in 0..<3 {
                         try append()
-                        settle(source)
+                        node.settle()
                     }
                     #expect(node.disk.hasLostPower || log.commit.journaled?.hasLiveEntries == true)
-                    try move(from: source, to: target, meanwhile: append)
+                    try move(from: source, to: target, of: node, meanwhile: append)
                 }
             } catch {
                 #expect(node.disk.hasLostPower, "\(error)")
@@ -67,14 +65,14 @@ struct LaneChangeTests {
     }
 
     @Test(
-        "the old lane's journal brings back truncated records only if the move skips it",
+        "the journal brings back truncated records only if the move skips it",
         arguments: [false, true])
     func truncation(skipsJournal: Bool) throws {
         let node = try JournalFixture()
         let second = try node.addLane()
         try node.acknowledge("a", "b")
         if skipsJournal { node.logs[0].commit.journaled?.forgetEntries() }
-        try move(from: node.manager, to: second)
+        try move(from: node.manager, to: second, of: node)
         try node.logs[0].truncate(to: Offset(2))
         node.crash()
         try node.start()

@@ -177,6 +177,30 @@ public final class SimulatedAppendQueue: AppendQueue {
         }
     }
 
+    // MARK: - Events of `SimulatedJobRunner`
+
+    var now: UInt64 { disk.clock.monotonicNanoseconds() }
+
+    func drawSyncEnd() -> UInt64 { begin(now) + UInt64.random(in: pace.sync, using: &generator) }
+
+    func call(at time: UInt64, _ body: @escaping () -> Void) {
+        nextNumber += 1
+        let request = Request(nextNumber, .call(body), CompletionToken(rawValue: 0), nil)
+        request.dueNanoseconds = max(time, now)
+        inFlight.append(request)
+    }
+
+    /// Waits for the next of these events, and leaves the other requests alone.
+    /// - Returns: false if there is none.
+    func makeNextCall() -> Bool {
+        let calls = inFlight.indices.filter { inFlight[$0].handler == nil }
+        guard let index = calls.min(by: { inFlight[$0].dueNanoseconds < inFlight[$1].dueNanoseconds }) else {
+            return false
+        }
+        disk.clock.advance(toMonotonicNanoseconds: inFlight[index].dueNanoseconds)
+        return advance(at: index)
+    }
+
     // MARK: - Carrying out
 
     /// - Returns: whether an event was delivered.
@@ -187,7 +211,11 @@ public final class SimulatedAppendQueue: AppendQueue {
         case .writing(let thenSync): return advanceWrite(request, at: index, thenSync: thenSync)
         case .syncing:
             inFlight.remove(at: index)
-            deliver(.synced, request, carryOutSync(request))
+            if case .call(let body) = request.target {
+                body()
+            } else {
+                deliver(.synced, request, carryOutSync(request))
+            }
             return true
         }
     }
@@ -258,7 +286,7 @@ public final class SimulatedAppendQueue: AppendQueue {
 
     private func deliver(_ event: AppendEvent, _ request: Request, _ failure: IOError?) {
         if failure != nil { disk.lock.withLock { request.snapshot = nil } }
-        request.handler.appendQueue(completed: event, request.token, failure: failure)
+        request.handler?.appendQueue(completed: event, request.token, failure: failure)
     }
 
     /// The process ends: what is in flight may have been carried out in part, what was not submitted has not.
@@ -290,12 +318,13 @@ final class AppendRequest {
     enum Target {
         case file(SimulatedFile)
         case directory(SimulatedOpenDirectory)
+        case call(() -> Void)
     }
 
     let number: UInt64
     let target: Target
     let token: CompletionToken
-    let handler: any AppendCompletionHandler
+    let handler: (any AppendCompletionHandler)?
     var stage = Stage.syncing
     /// What is still to be written, and where.
     var slices: [BufferSlice] = []
@@ -311,7 +340,7 @@ final class AppendRequest {
 
     init(
         _ number: UInt64, _ target: Target, _ token: CompletionToken,
-        _ handler: any AppendCompletionHandler
+        _ handler: (any AppendCompletionHandler)?
     ) {
         self.number = number
         self.target = target

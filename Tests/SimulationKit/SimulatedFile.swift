@@ -10,6 +10,8 @@ public final class SimulatedFile: File, @unchecked Sendable {
     let process: Incarnation
     let inode: SimulatedInode
     private let canWrite: Bool
+    /// Set for `OpenMode.createSynced`.
+    var syncsWrites = false
 
     init(disk: SimulatedDisk, process: Incarnation, inode: SimulatedInode, path: String, canWrite: Bool) {
         self.disk = disk
@@ -51,8 +53,9 @@ public final class SimulatedFile: File, @unchecked Sendable {
             let written = try write(some: rest, at: position, takesTime: true)
             rest = rest.dropping(byteCount: written)
             position += Int64(written)
-            if rest.isEmpty { return }
+            if rest.isEmpty { break }
         }
+        if syncsWrites { try sync(.data) }
     }
 
     /// One write as the kernel does it: takes at least one byte, not always all.

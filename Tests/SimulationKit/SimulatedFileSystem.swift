@@ -23,8 +23,10 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         return try disk.perform(.open, path, process, changes: creates, detail: "\(mode)") {
             (_) throws(Refusal) -> SimulatedFile in
             let inode = try findOrCreate(path, mode)
-            return SimulatedFile(
+            let file = SimulatedFile(
                 disk: disk, process: process, inode: inode, path: path, canWrite: mode != .read)
+            file.syncsWrites = mode == .createSynced
+            return file
         }
     }
 

@@ -27,7 +27,7 @@ struct JournalCrashTests {
         "overflows", "journal checkpoints", "grown journals", "replays around the end", "replayed append",
         "replayed appendBehindSync", "replayed revocation", "restored entries", "truncations of live entries",
         "beginnings", "deleted segments", "recycled files", "compacted records", "moves back", "kills",
-        "creations with the same ID", "creations with another ID", "orderly stops",
+        "creations with the same ID", "creations with another ID", "orderly stops", "overtaken frames",
     ]
 
     /// Runs `body` on a new simulation, and checks that nothing of it is left afterwards.
@@ -182,13 +182,12 @@ struct JournalCrashTests {
 
     @Test("the simulation finds a planted bug", arguments: PlantedJournalBug.allCases)
     func plantedBug(_ bug: PlantedJournalBug) {
-        let symptom = bug == .replayOverTruncation ? "record has returned" : "acknowledged record is lost"
         let isFound = (1...UInt64(100)).contains { seed in
             do {
                 try Self.simulate(seed, bug: bug, Self.liveSeveralTimes)
                 return false
             } catch {
-                return "\(error)".contains(symptom)
+                return "\(error)".contains(bug.symptom)
             }
         }
         #expect(isFound)

@@ -38,10 +38,13 @@ extension JournalSimulation {
             lane.manager.lane.syncHeld(afterOthers: generator.chance(1, in: 2))
         case 11..<16:
             note("complete")
-            for _ in 0...draw(4) { lane.queue.step() }
+            for _ in 0...draw(4) { (generator.chance(1, in: 2) ? lane.queue : journalQueue)?.step() }
         default:
             note("poll")
-            for _ in 0...draw(6) { lane.manager.lane.poll(waitNanoseconds: nil) }
+            for _ in 0...draw(6) {
+                journalQueue?.poll(waitNanoseconds: 0)
+                lane.manager.lane.poll(waitNanoseconds: nil)
+            }
         }
     }
 
@@ -86,8 +89,7 @@ extension JournalSimulation {
         note("settle")
         let lane = lanes[laneIndex].manager.lane
         lane.flush()
-        for _ in 0..<1000 where lane.queue.pendingCount > 0 { lane.poll(waitNanoseconds: nil) }
-        try check(lane.queue.pendingCount == 0, "the lane never becomes idle")
+        try check((0..<1000).contains { _ in !runAnything() }, "the lane never becomes idle")
         for model in models where model.laneIndex == laneIndex && !isTroubled {
             try check(
                 model.syncedOffset >= model.requestedOffset,
@@ -136,7 +138,7 @@ extension JournalSimulation {
         var hasLeft = false
         log.lane.flush()
         log.afterLeavingJournal { hasLeft = true }
-        while !hasLeft && log.lane.queue.pendingCount > 0 { log.lane.poll(waitNanoseconds: nil) }
+        while !hasLeft, runAnything() {}
         try check(hasLeft || isTroubled, "\(log.partition) never leaves the journal")
     }
 
@@ -266,7 +268,7 @@ extension JournalSimulation {
             var isApplied = false
             manager.applyRound(round) { isApplied = true }
             while !isApplied {
-                manager.lane.poll(waitNanoseconds: nil)
+                runAnything()
                 turns += 1
                 // A full disk may keep the journal from retiring entries.
                 guard turns < 1000 else { throw LogError.noSpace(path: "the checkpoint never ends") }

@@ -20,6 +20,8 @@ final class JournalSimulation {
     private(set) var models: [JournalModel] = []
     private(set) var store: LogStore!
     private(set) var lanes: [Lane] = []
+    /// Has the jobs of the journals' threads.
+    private(set) var journalQueue: SimulatedAppendQueue?
     /// The checkpoint of each lane that other operations interrupt, and its next step.
     var checkpointRounds: [Int: (round: CheckpointRound, step: Int)] = [:]
     /// What the run has covered, by name.
@@ -64,7 +66,9 @@ final class JournalSimulation {
         options.demandCount = generator.chance(1, in: 6) ? 1 : 0
         options.bulkByteCount = 1024 << Int(generator.next() % 4)
         options.frameByteCount = 8 << 10
-        options.growthByteCount = 20 << 10
+        options.growthByteCount = 36 << 10
+        options.zeroedByteCount = generator.chance(1, in: 2) ? 16 << 10 : 0
+        options.overlapNanoseconds = 0
         options.maximumByteCount = options.growthByteCount * Int(1 + generator.next() % 3)
         options.writeBackByteCount = 1024 << Int(generator.next() % 4)
         return options
@@ -250,6 +254,7 @@ final class JournalSimulation {
         for model in models { model.detach() }
         checkpointRounds = [:]
         lanes = []
+        journalQueue = nil
         store = nil
         wasRefused = false
         wasKilled = false
@@ -270,7 +275,8 @@ final class JournalSimulation {
             configuration, fileSystem: fileSystem, timeSource: disk.clock,
             logger: Logger(component: "test", minimumLevel: .info, sink: sink), newID: { newID() })
         census.note(store, "store")
-        lanes = (0..<2).map { _ in makeLane(fileSystem) }
+        let journals = makeJournals(fileSystem)
+        lanes = (0..<2).map { _ in makeLane(fileSystem, journals) }
         let known = models.map { ($0.settings, $0.topicID) }
         let strayID = newID()
         return store.recoverLogs(
@@ -281,11 +287,31 @@ final class JournalSimulation {
             }, newID: { strayID }, run: { jobs in for job in jobs { job() } })
     }
 
-    private func makeLane(_ fileSystem: SimulatedFileSystem) -> Lane {
+    private func makeJournals(_ fileSystem: SimulatedFileSystem) -> Journals {
+        let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
+        journalQueue = queue
+        let makeRunner = SimulatedJobRunner.maker(queue) { [unowned self] runner in
+            runner.runOthers = { [unowned self] in runAnything() }
+            runner.perform = { [bug] job in
+                if let frame = job as? JournalFrame { try? bug?.plant(in: frame, fileSystem) }
+                job.perform()
+            }
+        }
+        return Journals(options: options, makeRunner: makeRunner)
+    }
+
+    /// Lets the journals' threads or a lane take a step.
+    /// - Returns: false if all are idle.
+    @discardableResult
+    func runAnything() -> Bool {
+        journalQueue?.step() == true || lanes.contains { $0.manager.lane.poll(waitNanoseconds: nil) > 0 }
+    }
+
+    private func makeLane(_ fileSystem: SimulatedFileSystem, _ journals: Journals) -> Lane {
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
         var used: any AppendQueue = queue
-        if let bug { used = BuggyAppendQueue(queue, bug) }
-        let lane = LogLane(queue: used, timeSource: disk.clock, journalOptions: options)
+        if bug == .earlyReuse { used = BuggyAppendQueue(queue) }
+        let lane = LogLane(queue: used, timeSource: disk.clock, journals: journals)
         census.note(queue, "queue")
         census.note(lane, "lane")
         return Lane(manager: LogManager(store: store, lane: lane), queue: queue)
@@ -315,7 +341,7 @@ final class JournalSimulation {
         model.attach(log)
         census.note(log, "log")
         census.note(log.commit, "group commit")
-        if let journaled = log.commit.journaled { census.note(journaled.journal, "journal") }
+        if let journaled = log.commit.journaled { census.note(journaled.journal.shared, "journal") }
     }
 
     // MARK: Coverage
@@ -334,8 +360,8 @@ final class JournalSimulation {
     /// Notes what the next replay will meet.
     private func countJournalContents() throws {
         for path in journalPaths {
-            guard let bytes = disk.writtenBytes(path), !bytes.isEmpty else { continue }
-            let contents = try JournalContents(IOBuffer(copying: bytes), byteCount: bytes.count, path: path)
+            let contents = try JournalContents(reading: try disk.mount().open(path, .read))
+            if contents.tornSequence != nil { count("overtaken frames") }
             let positions = contents.liveFrames.map(\.position)
             if positions != positions.sorted() { count("replays around the end") }
             for entry in try contents.liveFrames.flatMap({ try contents.entries(of: $0) }) {

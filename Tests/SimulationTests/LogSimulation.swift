@@ -161,7 +161,8 @@ final class LogSimulation {
         }
         let queue = SimulatedAppendQueue(fileSystem, seed: generator.next())
         let lane = LogLane(
-            queue: queue, timeSource: clock, appendMethod: appendMethod, journalOptions: journalOptions)
+            queue: queue, timeSource: clock, appendMethod: appendMethod,
+            journals: Journals(options: journalOptions, makeRunner: SimulatedJobRunner.maker(queue)))
         manager = LogManager(store: store, lane: lane)
         if seed % 3 != 0 {
             let threads = SimulatedFileThreads()

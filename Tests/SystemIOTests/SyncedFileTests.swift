@@ -25,23 +25,15 @@ struct SyncedFileTests {
         return count
     }
 
-    @Test(
-        "A write that extends or overwrites the file ends with both events", arguments: QueueKind.allCases,
-        parents)
-    func writes(_ kind: QueueKind, parent: String) throws {
+    @Test("A write extends or overwrites the file", arguments: parents)
+    func writes(parent: String) throws {
         try withDirectory(in: parent) { path in
-            let queue = try kind.make()
             let file = try files.open(path + "/file", .createSynced)
             let content = (0..<IOBuffer.alignedByteCount).map { UInt8($0 % 251) }
             let buffer = IOBuffer(copying: content)
-            for (token, range) in [0..<content.count, 4096..<8192].enumerated() {
-                queue.write(
-                    [BufferSlice(buffer, range)], to: file, at: 0, thenSync: true,
-                    CompletionToken(rawValue: UInt64(token)), recorder)
-                #expect(finish(queue) == 2)
-                #expect(recorder.events(of: UInt64(token)) == [.written, .synced])
+            for range in [0..<content.count, 4096..<8192] {
+                try file.write([BufferSlice(buffer, range)], at: 0)
             }
-            #expect(recorder.entries.allSatisfy { $0.failure == nil })
             let found = [UInt8](try Data(contentsOf: URL(fileURLWithPath: path + "/file")))
             #expect(found == Array(content[4096..<8192]) + Array(content[4096...]))
             #expect(throws: IOError.self) { try files.open(path + "/file", .createSynced) }
@@ -57,18 +49,20 @@ struct SyncedFileTests {
         }
     }
 
-    @Test("A failed write ends with one event", arguments: QueueKind.allCases)
-    func failedWrite(_ kind: QueueKind) throws {
-        try withDirectory(in: Self.parents[0]) { path in
-            let queue = try kind.make()
-            let slice = BufferSlice(IOBuffer(byteCount: IOBuffer.alignedByteCount))
-            // No file can reach beyond the largest position.
-            queue.write(
-                [slice], to: try files.open(path + "/file", .createSynced), at: .max - 4095, thenSync: true,
-                CompletionToken(rawValue: 1), recorder)
-            #expect(finish(queue) == 1)
-            #expect(recorder.entries.map(\.failure?.operation) == [.write])
+    @Test("A modelled volume runs syncs side by side, up to its limits")
+    func modelledVolume() throws {
+        let volume = try #require(ModelledVolume("\(ModelledVolume.cloud)\n"))
+        func milliseconds(_ count: Int, of byteCount: Int) -> UInt64 {
+            let start: UInt64 = 1_000_000_000
+            var debt = ModelledVolume.Debt()
+            let ends = (0..<count).map { _ in
+                volume.end(ofSyncOf: byteCount, changesMetadata: false, at: start, &debt)
+            }
+            return (ends[count - 1] - start + 500_000) / 1_000_000
         }
+        #expect(milliseconds(100, of: 4096) == 1)
+        #expect(milliseconds(3000, of: 4096) == 951 && milliseconds(125, of: 1_000_000) == 951)
+        #expect(ModelledVolume("volume 1000 0 125") == nil)
     }
 
     @Test("A handler may wait for the other requests", arguments: QueueKind.allCases)

@@ -158,7 +158,7 @@ let moduleRules: [ModuleRule] = [
             "Security", "KafkaProtocol",
             "ClusterMetadata",
             "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
-            "ObjectStore", "RemoteLog",
+            "ObjectStore", "RemoteLog", "WebClient",
         ],
         system: ["Synchronization"]),
     ModuleRule("CBaseline", level: 1, ["CShims"]),

@@ -142,6 +142,8 @@ final class BrokerLane: @unchecked Sendable {
         // Methods, because each use of an unowned reference is counted twice.
         core.lane.turnEnded = { [unowned self] in endTurn() }
         try core.lane.attach(logLane.queue) { [unowned self] in takeCompletions() }
+        let poll = { @Sendable [unowned self] in _ = logLane.poll(waitNanoseconds: 0) }
+        logLane.wake = { [weak lane = core.lane] in _ = lane?.submit(poll) }
         core.lane.ended = { [unowned self] in close() }
     }
 

@@ -34,6 +34,12 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
 
     func start() {
         broker.maintenance = self
+        for opened in core.logs.store.directories {
+            opened.directory.onShortage { [weak self] in
+                // In a later turn, because an append may have found the shortage.
+                _ = self?.core.lane.submit { [weak self] in self?.core.logs.giveBackSpace() }
+            }
+        }
         schedule(.retention)
         schedule(.checkpoint)
         schedule(.retry)
@@ -78,7 +84,7 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
             broker.controller.metadataLogIntegrity.withLock { $0 = integrity }
         case .retry:
             broker.retryReplicas()
-            if core.logs.store.lacksRoom { maintain() }
+            if core.logs.store.lacksRoom { freeSpace() }
         }
         schedule(duty)
     }
@@ -87,6 +93,15 @@ final class LaneMaintenance: TimerHandler, @unchecked Sendable {
 
     private func maintain() {
         core.logs.maintain { directory, work in wait(for: directory, if: true, work) {} }
+    }
+
+    private func freeSpace() {
+        core.logs.giveBackSpace()
+        maintain()
+        guard core.lane.index == 0 else { return }
+        for directory in core.logs.store.onlineDirectories.map(\.directory) where directory.lacksRoom {
+            wait(for: directory, if: true, { directory.fileSystem.releaseFreedSpace(at: directory.path) }) {}
+        }
     }
 
     // MARK: Checkpoints

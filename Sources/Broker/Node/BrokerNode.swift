@@ -94,7 +94,7 @@ public final class BrokerNode: @unchecked Sendable {
             copier: ReplicaCopier(timeSource: timeSource), resolver: NameResolver(),
             runJobs: { jobs in
                 WorkerThreads.forEach(jobs.count, threads: jobs.count, name: "dmq-recovery") { jobs[$0]() }
-            }, journalOptions: JournalOptions(laneCount: group.lanes.count), remoteStorage: remoteStorage)
+            }, journals: Journals(), remoteStorage: remoteStorage)
         self.workers = workers
         self.monitorPause = monitorPause
         resolver = platform.resolver

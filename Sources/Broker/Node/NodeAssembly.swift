@@ -56,7 +56,7 @@ final class NodeAssembly: @unchecked Sendable {
         let resolver: NameResolver
         /// Runs jobs of the start, side by side if it can, and returns when all have ended.
         let runJobs: ([@Sendable () -> Void]) -> Void
-        let journalOptions: JournalOptions
+        let journals: Journals
         /// Nil: `workers` do the reads.
         var coldReader: ColdReader?
         /// Nil without tiered storage.
@@ -121,7 +121,7 @@ final class NodeAssembly: @unchecked Sendable {
         for lane in platform.lanes {
             let logLane = LogLane(
                 queue: try platform.makeAppendQueue(lane), timeSource: lane.timeSource,
-                journalOptions: platform.journalOptions, seed: SystemRandom.seed())
+                journals: platform.journals, seed: SystemRandom.seed())
             let logs = LogManager(store: store, lane: logLane)
             let replicas = ReplicaManager(
                 logs: logs, logger: logger, throttles: shared.throttles, newID: DirectoryFormat.newID)

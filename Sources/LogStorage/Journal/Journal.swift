@@ -1,19 +1,19 @@
 internal import Base
-internal import RecordFormat
+internal import Synchronization
 internal import SystemIO
 
-/// The journal of one lane in one log directory. It makes small appends to any number of logs durable with
-/// one write, where each log would need a sync of its own.
+/// The journal of one log directory. It makes small appends to any number of logs, of all lanes, durable with
+/// one write, where each log would need a sync of its own. Each lane uses it through a `LaneJournal`.
 ///
-/// A log writes its batches to the segment as always, and stages a copy here. At the end of a turn all staged
-/// entries are written as one frame. One frame is in flight at a time, and the next one fills meanwhile. When
-/// half of the file is in use, a checkpoint syncs the segments and retires the frames.
+/// A log writes its batches to the segment as always, and stages a copy in the next frame. Threads of the
+/// journal write the frames, so no lane waits for another. When half of the file is in use, a checkpoint syncs
+/// the segments and retires the frames.
 ///
 /// | state | on | next |
 /// | --- | --- | --- |
 /// | absent | several logs sync small appends side by side | creating |
 /// | creating | name and header are durable | open |
-/// | creating, open | a write finds the disk full; `close` | draining |
+/// | creating, open | the disk is nearly full; the last lane ends | draining |
 /// | draining | the segments have all entries | removing |
 /// | removing | the removal is durable | absent |
 /// | any | another error, or the directory fails | failed: the file stays for the next start |
@@ -26,362 +26,369 @@ internal import SystemIO
 /// - A log's entries are revoked before it is truncated, and before a new log takes its name.
 /// - A recovery point passes only retired entries. Compaction stays below the recovery point, so it never
 ///   rewrites a segment that has live entries.
-final class Journal {
-    private enum State { case absent, creating, open, draining, removing, failed }
+final class Journal: DiskJobSource, @unchecked Sendable {
+    // @unchecked: the variables are used under `lock`, which is never held across a system call.
 
-    private struct Waiter {
-        let log: JournaledLog
-        let endOffset: Offset
-        let sequence: UInt64
+    enum State { case absent, creating, open, draining, removing, failed }
+
+    /// What a lane has last heard of the journal.
+    struct Progress {
+        var state = State.absent
+        var durableSequence: UInt64 = 0
+        var firstLiveSequence: UInt64 = 1
+        var usualWriteNanoseconds: UInt64 = 0
     }
 
+    let directory: LogDirectory
     let options: JournalOptions
+    let runner: any DiskJobRunner
     /// The sequence of the frame that is being filled.
-    private(set) var nextSequence: UInt64 = 1
-    /// Whether all staged entries allow a delay; see `AppendOptions.mayDelaySync`.
-    var mayDelay = true
-    private(set) var statistics = JournalStatistics()
+    let nextSequence = Atomic<UInt64>(1)
 
-    private unowned let wave: SyncWave
-    private unowned let queue: any AppendQueue
-    private var state = State.absent
-    private var file: JournalFile?
+    private let lock = HandLock()
+    private let meter: DiskActivity.Meter
+    private var state = State.absent { didSet { noteNewsForAll() } }
+    private var members: [JournalMember] = []
+    private var activeMemberCount = 0
     private var demandCount = 0
-    /// Cleared when the disk has no space for a larger file; set again by the next checkpoint.
-    private var mayGrow = true
+    private var file: JournalFile?
+    private var frames: FrameQueue
+    private var space: JournalSpace
+    private var chore: JournalChore.Kind?
+    /// Set when the disk was too full for the removal, until `retry`.
+    private var isRemovalRefused = false
+    /// Set when a lane has ended with unsynced segments. No checkpoint can be relied on to end then.
+    private var isNeededByNextStart = false
     /// The first live frame, as the disk says.
     private var firstLiveSequence: UInt64 = 1
-    private var writtenSequence: UInt64 = 0
-    private var writeStart: UInt64 = 0
-    /// The entries that are staged or being written, oldest first.
-    private var waiters = Backlog<Waiter>()
-    /// The logs that have got entries since the last checkpoint began.
+    /// The logs that have got entries since the last checkpoint began, and the first frame after that.
     private var listed: [JournaledLog] = []
-    /// The logs whose revocations are not durable yet.
-    private var revoking: [JournaledLog] = []
+    private var firstListedSequence: UInt64 = 1
     private var checkpoint: JournalCheckpoint?
-    let watchers = JournalWatchers()
     /// Checkpoints run until this frame is retired, however much room there is.
     private var wantedSequence: UInt64 = 0
+    private var statistics = JournalStatistics()
+    private var writeTimes = HistogramTable(rowCount: 1, bounds: HistogramTable.durations)
 
     /// After a failed attempt to use a file, this many times the usual demand is needed for the next one.
     private static let retryFactor = 256
-    /// A journal takes at most this fraction of the free space above the reserve.
-    private static let spaceDivisor: Int64 = 16
 
-    init(_ wave: SyncWave, queue: any AppendQueue, options: JournalOptions) {
-        self.wave = wave
-        self.queue = queue
+    init(_ directory: LogDirectory, options: JournalOptions, runner: any DiskJobRunner) {
+        self.directory = directory
         self.options = options
+        self.runner = runner
+        meter = directory.activity.makeMeter()
+        frames = FrameQueue(options)
+        space = JournalSpace(options)
     }
 
-    deinit { file?.journal = nil }
-
-    var directory: LogDirectory { wave.directory }
-
-    var isOpen: Bool { state == .open }
-
-    /// Whether entries are staged, and `write` would start a frame now.
-    var isReady: Bool {
-        guard state == .open, let file else { return false }
-        return !file.isWriting && !file.frame.isEmpty
-    }
-
-    func isRetired(_ sequence: UInt64) -> Bool { sequence < firstLiveSequence }
-
-    // MARK: Appends
-
-    /// Adds an entry to the next frame. `JournaledLog.noteWritten` follows when it is durable.
-    /// - Returns: false if there is no room.
-    func stage(
-        _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, of log: JournaledLog,
-        mayDelay mayDelayEntry: Bool
-    ) -> Bool {
-        guard let file else { return false }
-        guard hasRoom(for: log.template.byteCount + extent.byteCount, in: file) else {
-            statistics.overflowCount += 1
-            return false
+    /// Runs `body` under the lock, then wakes the lanes and threads that have work.
+    private func change<Result>(schedules: Bool = true, _ body: () -> Result) -> Result {
+        // After a failure a segment may have lost bytes, and nothing must be retired.
+        let hasFailed = directory.failure != nil
+        lock.acquire()
+        if hasFailed, state != .failed { state = .failed }
+        let result = body()
+        advanceCheckpoint()
+        let (time, members) = (schedules ? nextJobTime : nil, members)
+        lock.release()
+        if let time { runner.schedule(self, at: time) }
+        var index = 0
+        while index < members.count {
+            members[index].wakeIfNeeded()
+            index += 1
         }
-        file.frame.add(kind, log.template, extent, batches)
-        waiters.append(Waiter(log: log, endOffset: extent.endOffset, sequence: nextSequence))
-        mayDelay = mayDelay && mayDelayEntry
-        statistics.entryCount += 1
-        if !log.isListed {
-            log.isListed = true
-            listed.append(log)
-        }
-        return true
+        return result
     }
 
-    /// One block always stays free, for the frame that retires the others.
-    private func hasRoom(for byteCount: Int, in file: JournalFile) -> Bool {
-        let padded = JournalFormat.padded(file.frame.byteCount + byteCount)
-        return padded <= options.frameByteCount && padded + JournalFormat.blockByteCount <= file.ring.room
-    }
+    private func noteNewsForAll() { for member in members { member.noteNews() } }
 
-    /// Queues the write of the staged entries, unless a frame is in flight.
-    func write() {
-        guard isReady, isOnline(), let file else { return }
-        writeFrame(file)
-        advance()
-    }
+    // MARK: Lanes
 
-    private func writeFrame(_ file: JournalFile) {
-        var firstLive = firstLiveSequence
-        if let running = checkpoint, running.isSynced {
-            firstLive = running.firstLiveSequence
-            checkpoint?.retiringSequence = nextSequence
-        }
-        statistics.writeCount += 1
-        statistics.writtenByteCount += JournalFormat.padded(file.frame.byteCount)
-        let position = file.writeFrame(sequence: nextSequence, firstLiveSequence: firstLive)
-        if checkpoint?.firstLiveSequence == nextSequence { checkpoint?.firstLivePosition = position }
-        nextSequence += 1
-        mayDelay = true
-        writeStart = wave.now
-        wave.syncs.note(1)
-    }
-
-    private func finishFrame(_ file: JournalFile) {
-        writtenSequence = nextSequence - 1
-        wave.noteSync(since: writeStart)
-        if let done = checkpoint, done.retiringSequence != nil, let position = done.firstLivePosition {
-            firstLiveSequence = done.firstLiveSequence
-            file.release(before: position)
-            checkpoint = nil
-            mayGrow = true
-            statistics.checkpointCount += 1
-        }
-        if !revoking.isEmpty { finishRevocations() }
-        notifyWaiters()
-    }
-
-    /// One at a time, and when all else is up to date: an observer may append, or wait for this journal.
-    private func notifyWaiters() {
-        while let waiter = waiters.first, waiter.sequence <= writtenSequence {
-            _ = waiters.removeFirst()
-            waiter.log.noteWritten(waiter.endOffset, in: waiter.sequence)
+    /// - Returns: whether it is the first member.
+    func add(_ member: JournalMember) -> Bool {
+        lock.withLock {
+            members.append(member)
+            activeMemberCount += 1
+            return members.count == 1
         }
     }
 
-    // MARK: Revocations
-
-    /// Voids the entries of a log: with a revocation entry, or with a checkpoint if there is no room.
-    func revoke(_ log: JournaledLog) {
-        revoking.append(log)
-        advance()
-    }
-
-    /// Whether a replay could still touch a new log of `partition`.
-    func isRevoking(_ partition: TopicPartition) -> Bool { revoking.contains { $0.partition == partition } }
-
-    private func stageRevocations(_ file: JournalFile) {
-        for log in revoking where log.revocationSequence == nil {
-            guard hasRoom(for: log.template.byteCount, in: file) else {
-                wantedSequence = max(wantedSequence, log.lastSequence)
-                continue
+    /// A lane has closed its logs.
+    /// - Parameters:
+    ///   - isSynced: whether their segments have all entries.
+    ///   - takenCount: the logs that it has taken for a checkpoint and not reported.
+    /// - Returns: whether it was the last lane. The file is then removed, unless it `isStuck`.
+    func remove(_ member: JournalMember, isSynced: Bool, takenCount: Int) -> Bool {
+        change {
+            if isSynced {
+                member.hasLeft = true
+                let count = takenCount + exchange(&member.logsToSync, with: []).count
+                checkpoint?.noteSynced(count, now: runner.now)
+            } else {
+                isNeededByNextStart = true
             }
-            file.frame.add(.revocation, log.template, SegmentExtent(), [])
-            log.revocationSequence = nextSequence
+            activeMemberCount -= 1
+            if activeMemberCount == 0 { drain() }
+            return activeMemberCount == 0
         }
     }
 
-    private func finishRevocations() {
-        revoking.removeAll { log in
-            // A staged revocation must be awaited even if it is not needed any more: it would void the
-            // entries that the log stages next.
-            let isDone = log.revocationSequence.map { $0 <= writtenSequence } ?? !log.hasLiveEntries
-            if isDone { log.forgetEntries() }
-            return isDone
+    /// Also hands over the logs that the lane has to sync, and to report with `noteSynced`.
+    func progress(for member: JournalMember) -> (progress: Progress, logsToSync: [JournaledLog]) {
+        lock.withLock {
+            let progress = Progress(
+                state: state, durableSequence: frames.durableSequence, firstLiveSequence: firstLiveSequence,
+                usualWriteNanoseconds: frames.pacer.usualTime)
+            return (progress, exchange(&member.logsToSync, with: []))
         }
     }
 
-    // MARK: Background work
-
-    /// Asks for the frames up to `sequence` to be retired. Does not wait.
-    /// - Returns: whether they are.
-    func retire(through sequence: UInt64) -> Bool {
-        if isRetired(sequence) { return true }
-        wantedSequence = max(wantedSequence, sequence)
-        advance()
-        return false
-    }
-
-    /// Starts whatever is due: growth, a checkpoint and its syncs, revocations, the removal.
-    func advance() {
-        defer { watchers.check(hasFailed: state == .failed) }
-        guard let file, isOnline() else { return }
-        switch state {
-        case .open: advanceOpen(file)
-        case .draining: advanceDraining(file)
-        case .absent, .creating, .removing, .failed: break
+    /// Whether nothing is under way, and a wait for a checkpoint or the removal may never end.
+    var isStuck: Bool {
+        lock.withLock {
+            (isRemovalRefused || isNeededByNextStart) && frames.isIdle && chore == nil && nextJobTime == nil
         }
     }
 
-    private func advanceOpen(_ file: JournalFile) {
-        if 4 * file.ring.liveByteCount >= file.byteCount, !file.isWriting { grow(file) }
-        guard state == .open else { return advance() }
-        let ring = file.ring
-        if !revoking.isEmpty { stageRevocations(file) }
-        let isWanted = !isRetired(wantedSequence)
+    var figures: (statistics: JournalStatistics, writeTimes: HistogramTable) {
+        lock.withLock {
+            statistics.fileByteCount = space.byteCount
+            return (statistics, writeTimes.separated())
+        }
+    }
+
+    // MARK: Entries
+
+    /// Adds an entry to the next frame, which is written once a lane has called `release`.
+    /// - Returns: the frame's sequence; nil if there is no room.
+    func stage(
+        _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, of log: JournaledLog
+    ) -> UInt64? {
+        let template = log.template
+        lock.acquire()
+        defer { lock.release() }
+        guard state == .open else { return nil }
+        let isNew = log.lastSequence < firstListedSequence
+        let byteCount = frames.filling.byteCount + template.byteCount + extent.byteCount
+        guard space.hasRoom(forFrameOf: byteCount, addsLog: isNew) else {
+            statistics.overflowCount += 1
+            return nil
+        }
+        if isNew {
+            listed.append(log)
+            space.logCount += 1
+        }
+        statistics.entryCount += 1
+        frames.filling.add(kind, template, extent, batches)
+        return noteEntry(of: log.member)
+    }
+
+    private func noteEntry(of member: JournalMember) -> UInt64 {
+        if member.lastSequence != frames.nextSequence {
+            member.lastSequence = frames.nextSequence
+            frames.filling.members.append(member)
+        }
+        return frames.nextSequence
+    }
+
+    /// Has the frame `sequence` written as soon as the disk allows it.
+    func release(_ sequence: UInt64) { change { frames.release(sequence) } }
+
+    /// Has a revocation of the log's entries written.
+    /// - Returns: its frame; nil if the entries are retired, or will go with the file.
+    func revoke(_ log: JournaledLog) -> UInt64? {
+        change {
+            guard takesFrames, !frames.isBroken, log.lastSequence >= firstLiveSequence else { return nil }
+            frames.filling.add(.revocation, log.template, SegmentExtent(), [])
+            frames.release(frames.nextSequence)
+            return noteEntry(of: log.member)
+        }
+    }
+
+    private var takesFrames: Bool { state == .open || state == .draining }
+
+    // MARK: Checkpoints
+
+    /// Asks for the frames up to `sequence` to be retired.
+    func retire(through sequence: UInt64) {
+        change {
+            wantedSequence = max(wantedSequence, sequence)
+            frames.release(sequence)
+        }
+    }
+
+    func noteSynced(_ count: Int) { change { checkpoint?.noteSynced(count, now: runner.now) } }
+
+    private func advanceCheckpoint() {
+        guard takesFrames else { return }
         // The newest frame is always live, so an empty one alone is no reason for a checkpoint.
-        let hasOldFrames = firstLiveSequence < nextSequence - 1 || !listed.isEmpty
-        let isHalfFull = ring.liveByteCount >= ring.freeByteCount && hasOldFrames
+        let hasOldFrames = firstLiveSequence < frames.nextSequence - 1 || !listed.isEmpty
         // A checkpoint begins between two frames, so that it covers whole ones.
-        if checkpoint == nil, isWanted || isHalfFull, file.frame.isEmpty { beginCheckpoint() }
-        checkpoint?.advance(limit: JournalCheckpoint.syncLimit(for: ring))
-        guard !file.isWriting else { return }
-        // These do not wait for the end of a turn, nor for further appends.
-        let isBlocked = checkpoint == nil && isWanted
-        let hasRevocations = revoking.contains { $0.revocationSequence != nil }
-        if checkpoint?.isSynced == true || isBlocked || hasRevocations {
-            writeFrame(file)
-            if isBlocked { advanceOpen(file) }
+        if checkpoint == nil, frames.filling.isEmpty,
+            wantedSequence >= firstLiveSequence || hasOldFrames && space.isHalfFull
+        {
+            beginCheckpoint()
         }
+        if let start = checkpoint?.nextStart(space), start <= runner.now {
+            checkpoint?.startGroup(space, now: runner.now)
+        }
+        if isRetirementDue { frames.release(frames.nextSequence) }
     }
 
     private func beginCheckpoint() {
-        checkpoint = JournalCheckpoint(of: listed, firstLiveSequence: nextSequence)
-        listed.removeAll(keepingCapacity: true)
+        checkpoint = JournalCheckpoint(of: listed, firstLiveSequence: frames.nextSequence, space, options)
+        (listed, firstListedSequence) = ([], frames.nextSequence)
     }
 
-    private func advanceDraining(_ file: JournalFile) {
-        checkpoint?.advance(limit: JournalCheckpoint.largestSyncLimit)
-        if checkpoint?.isSynced ?? true, !listed.isEmpty {
-            beginCheckpoint()
-            checkpoint?.advance(limit: JournalCheckpoint.largestSyncLimit)
-        }
-        guard checkpoint?.isSynced ?? true, file.isIdle else { return }
-        do {
-            try file.remove()
-            state = .removing
-        } catch {
-            // On a full disk the next call tries again.
-            if !error.meansNoRoom { fail(error) }
-        }
+    private var isRetirementDue: Bool {
+        state == .open && checkpoint?.isSynced == true && checkpoint?.retiringSequence == nil
     }
 
-    private func finishRemoval() {
-        nextSequence += 1
-        firstLiveSequence = nextSequence
-        writtenSequence = nextSequence - 1
-        checkpoint = nil
-        waiters.removeAll()
-        finishRevocations()
-        file?.journal = nil
-        file = nil
-        state = .absent
-        demandCount = -Self.retryFactor * options.demandCount
+    private func finishCheckpoint() {
+        guard state == .open, checkpoint?.retiringSequence ?? .max <= frames.durableSequence,
+            let done = checkpoint.take(), let position = done.firstLivePosition
+        else { return }
+        firstLiveSequence = done.firstLiveSequence
+        space.release(before: position)
+        space.logCount -= done.logCount
+        statistics.checkpointCount += 1
+        noteNewsForAll()
     }
 
     // MARK: The file
 
     /// Counts a small sync that runs beside others, and creates the file when there were enough.
     func noteSmallSync() {
-        guard state == .absent, wave.count > 0 || options.demandCount == 0 else { return }
-        demandCount += 1
-        guard demandCount >= options.demandCount else { return }
-        demandCount = -Self.retryFactor * options.demandCount
-        guard directory.failure == nil, hasSpace(for: options.growthByteCount) else { return }
-        do {
-            file = try JournalFile(in: directory, queue: queue, stepByteCount: options.growthByteCount)
-            file?.journal = self
-            state = .creating
-        } catch {
-            if !error.meansNoRoom && !error.meansNoHandle { fail(error) }
+        guard directory.appendSyncCount.load(ordering: .relaxed) > 0 || options.demandCount == 0,
+            JournalFile.fits(options.growthByteCount, in: directory), !directory.isShortOfSpace
+        else { return }
+        change {
+            demandCount += 1
+            if state == .absent, demandCount >= options.demandCount { state = .creating }
         }
     }
 
-    private func grow(_ file: JournalFile) {
-        if mayGrow, hasSpace(for: file.byteCount + options.growthByteCount) {
-            do {
-                try file.grow()
-            } catch {
-                guard error.meansNoRoom else { return fail(error) }
-                mayGrow = false
+    /// Removes the file when the segments have all entries.
+    func giveBackSpace() { change { drain() } }
+
+    /// Tries again what has failed on a full disk.
+    func retry() { change { isRemovalRefused = false } }
+
+    private func drain() {
+        isRemovalRefused = false
+        if state == .creating, chore == nil { state = .absent }
+        guard state == .open || state == .creating else { return }
+        state = .draining
+        if checkpoint == nil { beginCheckpoint() }
+        checkpoint?.hurry(adding: exchange(&listed, with: []))
+    }
+
+    private func finishRemoval() {
+        frames.restart()
+        nextSequence.store(frames.nextSequence, ordering: .relaxed)
+        (firstLiveSequence, firstListedSequence) = (frames.nextSequence, frames.nextSequence)
+        (file, checkpoint, space) = (nil, nil, JournalSpace(options))
+        demandCount = -Self.retryFactor * options.demandCount
+        state = .absent
+    }
+
+    // MARK: Jobs
+
+    private var nextFrameTime: UInt64? {
+        if case .zero(let range) = chore, space.reaches(range, withFrameOf: frames.filling.paddedByteCount) {
+            return nil
+        }
+        return takesFrames ? frames.nextStart : nil
+    }
+
+    private var nextChore: JournalChore.Kind? {
+        guard chore == nil else { return nil }
+        switch state {
+        case .creating: return .create(space.nextStep)
+        case .open:
+            if let range = space.nextGrowth(isCheckpointing: checkpoint != nil) { return .grow(range) }
+            return space.nextZeroing.map { .zero($0) }
+        case .draining: return checkpoint?.isSynced == true && frames.isIdle ? .remove : nil
+        case .removing: return isRemovalRefused ? nil : .remove
+        case .absent, .failed: return nil
+        }
+    }
+
+    private var nextJobTime: UInt64? {
+        if nextChore != nil { return 0 }
+        guard takesFrames, let restEnd = checkpoint?.nextStart(space) else { return nextFrameTime }
+        return min(restEnd, nextFrameTime ?? .max)
+    }
+
+    func takeJob() -> (any DiskJob)? {
+        let job = change { () -> (any DiskJob)? in
+            let now = runner.now
+            if nextFrameTime ?? .max <= now { return sealFrame(now) }
+            guard let kind = nextChore else { return nil }
+            chore = kind
+            if kind == .remove { state = .removing }
+            return JournalChore(kind, file, in: directory)
+        }
+        if job != nil { meter.note(1) }
+        return job
+    }
+
+    private func sealFrame(_ now: UInt64) -> JournalFrame {
+        let sequence = frames.nextSequence
+        if isRetirementDue { checkpoint?.retiringSequence = sequence }
+        let retired = checkpoint?.retiringSequence == nil ? nil : checkpoint?.firstLiveSequence
+        let frame = frames.seal(firstLiveSequence: retired ?? firstLiveSequence, now: now)
+        nextSequence.store(frames.nextSequence, ordering: .relaxed)
+        (frame.file, frame.position) = (file, space.allocate(frame.paddedByteCount))
+        if checkpoint?.firstLiveSequence == sequence { checkpoint?.firstLivePosition = frame.position }
+        statistics.writeCount += 1
+        statistics.writtenByteCount += frame.paddedByteCount
+        return frame
+    }
+
+    func finish(_ job: any DiskJob) {
+        meter.note(-1)
+        if let frame = job as? JournalFrame { return finishFrame(frame) }
+        if let chore = job as? JournalChore { finishChore(chore) }
+    }
+
+    private func finishFrame(_ frame: JournalFrame) {
+        // Copy-on-write file systems need space even to overwrite. The waiting logs sync their segments.
+        if let error = frame.failure { if error.meansNoRoom { warn(error) } else { directory.fail(error) } }
+        change(schedules: false) {
+            let now = runner.now
+            writeTimes.record(Int(now - frame.start), row: 0)
+            frames.finish(frame, now: now)
+            if frames.isBroken { drain() } else { finishCheckpoint() }
+        }
+    }
+
+    private func finishChore(_ done: JournalChore) {
+        if let error = done.finalFailure {
+            directory.fail(error)
+        } else if case .create = done.kind, let error = done.failure {
+            warn(error)
+        }
+        change(schedules: false) {
+            defer { chore = nil }
+            guard state != .failed else { return }
+            let hasWorked = done.failure == nil
+            switch done.kind {
+            case .create(let range):
+                file = done.file
+                guard hasWorked, state == .creating else { return drain() }
+                space.noteGrown(range)
+                state = .open
+            case .grow(let range): if hasWorked { space.noteGrown(range) } else { space.mayGrow = false }
+            case .zero(let range): space.noteWritten(range)
+            case .remove: if hasWorked { finishRemoval() } else { isRemovalRefused = true }
             }
         }
-        statistics.fileByteCount = file.byteCount
-        if file.byteCount == 0 { state = .draining }
     }
 
-    private func hasSpace(for byteCount: Int) -> Bool {
-        guard byteCount <= options.maximumByteCount else { return false }
-        guard let available = directory.space?.available else { return true }
-        return Int64(byteCount) <= available.subtractingSaturated(directory.reserveByteCount)
-            / Self.spaceDivisor
-    }
-
-    /// Called by the file when one of its requests has ended.
-    func handle(_ event: JournalFile.Event, failure: IOError?) {
-        if event == .frameWritten { wave.syncs.note(-1) }
-        guard let file, state != .failed else { return }
-        if let failure { return handle(failure, of: event) }
-        switch event {
-        case .nameSynced, .headerWritten:
-            if state == .creating, file.isCreated { state = .open }
-        case .frameWritten: finishFrame(file)
-        case .removed:
-            statistics.fileByteCount = 0
-            finishRemoval()
-        }
-        advance()
-    }
-
-    private func handle(_ error: IOError, of event: JournalFile.Event) {
-        // A file system may accept O_DIRECT and still need larger blocks.
-        let isUnsupported = event == .headerWritten && error.errno == .invalidArgument
-        guard error.meansNoRoom || isUnsupported else { return fail(error) }
-        // Copy-on-write file systems need space even to overwrite. The waiting logs sync their segments.
+    private func warn(_ error: IOError) {
         directory.logger.log(
             .warn, "journal cannot be written, segments are synced instead", [LogField("reason", error)])
-        state = .draining
-        advance()
-    }
-
-    /// Whether the directory is online. If not, a segment may have lost bytes, and nothing must be retired.
-    private func isOnline() -> Bool {
-        guard let failure = directory.failure else { return true }
-        fail(failure)
-        return false
-    }
-
-    private func fail(_ error: IOError) {
-        guard state != .failed else { return }
-        state = .failed
-        directory.fail(error)
-        while let waiter = waiters.removeFirst() { waiter.log.commit?.noteJournalFailure(error) }
-        watchers.check(hasFailed: true)
-    }
-
-    // MARK: Waiting
-
-    /// Calls `then` once `isDone` returns true or the journal has failed. Does not block.
-    func watch(until isDone: @escaping () -> Bool, then: @escaping () -> Void) {
-        watchers.add(isDone, then)
-        advance()
-    }
-
-    /// Blocks until `isDone` returns true, writing frames meanwhile.
-    /// - Throws: if the directory fails, or a full disk keeps the journal from going on.
-    func wait(until isDone: () -> Bool) throws(IOError) {
-        // The caller may be an observer, ahead of other logs in the same frame.
-        notifyWaiters()
-        while !isDone() {
-            advance()
-            write()
-            if let failure = directory.failure { throw failure }
-            guard queue.pendingCount > 0 else {
-                if isDone() { return }
-                throw IOError(.write, file?.path ?? directory.path, .noSpace)
-            }
-            queue.poll(waitNanoseconds: nil)
-        }
-    }
-
-    /// Syncs the segments of all entries and removes the file, durably.
-    func close() throws(IOError) {
-        if state == .open || state == .creating { state = .draining }
-        try wait { state == .absent }
     }
 }

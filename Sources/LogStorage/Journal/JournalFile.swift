@@ -1,99 +1,110 @@
 internal import Base
 internal import SystemIO
 
-/// The file of a journal: creates and extends it, writes frames through the append queue, and removes it.
-///
-/// From the second lap of the ring on, frames overwrite written blocks. That changes no metadata of the file
-/// system, so it is the cheapest durable write. Filling the file with zeros in advance would make the first
-/// lap as cheap, but those writes delay frames by more than they save.
-final class JournalFile: AppendCompletionHandler {
-    /// What the file reports to its journal.
-    enum Event: UInt64 { case nameSynced, headerWritten, frameWritten, removed }
-
-    let salt = SystemRandom.seed()
-    private(set) var ring = JournalRing()
-    var frame = FrameBuilder()
-    private(set) var isWriting = false
-    /// Cleared by the journal when it drops the file. Not weak, which would slow down every append.
-    unowned(unsafe) var journal: Journal?
-
+/// The file of a journal. Its methods wait for the disk.
+final class JournalFile: Sendable {
+    let salt: UInt64
     private let file: any File
     private let names: any OpenDirectory
-    private let fileSystem: any FileSystem
-    private unowned let queue: any AppendQueue
-    private let stepByteCount: Int
-    private var hasName = false
-    private var hasHeader = false
-    private(set) var byteCount = 0
-    private var isUnlinked = false
-    private var requestCount = 0
+    private let directory: LogDirectory
 
-    /// Creates the file. It takes frames after the events `nameSynced` and `headerWritten`, and `grow`.
-    init(in directory: LogDirectory, queue: any AppendQueue, stepByteCount: Int) throws(IOError) {
-        fileSystem = directory.fileSystem
-        self.queue = queue
-        self.stepByteCount = stepByteCount
-        names = try fileSystem.openDirectory(directory.path)
-        file = try fileSystem.open(directory.nextJournalPath(), .createSynced)
-        requestCount += 1
-        queue.sync(directory: names, Self.token(.nameSynced), self)
-        let header = IOBuffer(byteCount: IOBuffer.alignedByteCount)
-        JournalFormat.storeFileHeader(salt: salt, in: header)
-        write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0, .headerWritten)
+    /// A journal takes at most this fraction of the free space above the reserve.
+    private static let spaceDivisor: Int64 = 16
+
+    /// Creates an empty file, which takes frames after `prepare`.
+    convenience init(in directory: LogDirectory) throws(IOError) {
+        let names = try directory.fileSystem.openDirectory(directory.path)
+        let file = try directory.fileSystem.open(directory.nextJournalPath(), .createSynced)
+        self.init(file, salt: SystemRandom.seed(), names, directory)
+    }
+
+    init(_ file: any File, salt: UInt64, _ names: any OpenDirectory, _ directory: LogDirectory) {
+        self.file = file
+        self.salt = salt
+        self.names = names
+        self.directory = directory
     }
 
     var path: String { file.path }
-    var isCreated: Bool { hasName && hasHeader }
-    var isIdle: Bool { requestCount == 0 }
 
-    /// Allocates one more step. No write may be in flight: the file system would wait for it.
-    func grow() throws(IOError) {
+    static func fits(_ byteCount: Int, in directory: LogDirectory) -> Bool {
+        Int64(byteCount) <= directory.spareByteCount / spaceDivisor
+    }
+
+    /// Makes header and name durable.
+    func prepare() throws(IOError) {
+        let header = IOBuffer(byteCount: IOBuffer.alignedByteCount)
+        JournalFormat.storeFileHeader(salt: salt, in: header)
+        try write([BufferSlice(header, 0..<JournalFormat.blockByteCount)], at: 0)
+        try names.sync()
+    }
+
+    func allocate(_ range: Range<Int>) throws(IOError) {
+        guard Self.fits(range.upperBound, in: directory) else { throw IOError(.allocate, path, .noSpace) }
         do {
-            try file.allocate(Int64(byteCount)..<Int64(byteCount + stepByteCount))
+            try file.allocate(Int64(range.lowerBound)..<Int64(range.upperBound))
         } catch  where error.errno == .notSupported {
             // The frames extend the file.
         }
-        byteCount += stepByteCount
-        ring.end = byteCount
     }
 
-    /// Seals `frame` and queues its write.
-    /// - Returns: its position in the file.
-    func writeFrame(sequence: UInt64, firstLiveSequence: UInt64) -> Int {
-        isWriting = true
-        let position = ring.allocate(JournalFormat.padded(frame.byteCount))
-        frame.seal(salt: salt, sequence: sequence, firstLiveSequence: firstLiveSequence)
-        write(frame.sealed, at: position, .frameWritten)
-        return position
+    /// The bytes are durable on return.
+    func write(_ slices: [BufferSlice], at position: Int) throws(IOError) {
+        try file.write(slices, at: Int64(position))
     }
 
-    /// Lets later frames overwrite those before the frame at `position`.
-    func release(before position: Int) { ring.release(before: position) }
-
-    private func write(_ slices: [BufferSlice], at position: Int, _ event: Event) {
-        requestCount += 1
-        queue.write(slices, to: file, at: Int64(position), thenSync: true, Self.token(event), self)
-    }
-
-    /// Removes the file. That is durable with the event `removed`.
+    /// The removal is durable on return.
     func remove() throws(IOError) {
-        if !isUnlinked { try SegmentSwap.removeIfPresent(file.path, fileSystem) }
-        isUnlinked = true
-        requestCount += 1
-        queue.sync(directory: names, Self.token(.removed), self)
+        try SegmentSwap.removeIfPresent(path, directory.fileSystem)
+        try names.sync()
+    }
+}
+
+/// Work on a journal's file other than frames. A journal runs one at a time.
+final class JournalChore: DiskJob, @unchecked Sendable {
+    // @unchecked: one thread at a time has it.
+
+    enum Kind: Equatable {
+        case create(Range<Int>)
+        case grow(Range<Int>)
+        case zero(Range<Int>)
+        case remove
     }
 
-    private static func token(_ event: Event) -> CompletionToken { CompletionToken(rawValue: event.rawValue) }
+    let kind: Kind
+    private(set) var file: JournalFile?
+    private(set) var failure: IOError?
+    private let directory: LogDirectory
 
-    func appendQueue(completed stage: AppendEvent, _ token: CompletionToken, failure: IOError?) {
-        guard stage == .synced || failure != nil, let event = Event(rawValue: token.rawValue) else { return }
-        requestCount -= 1
-        switch event {
-        case .nameSynced: hasName = failure == nil
-        case .headerWritten: hasHeader = failure == nil
-        case .frameWritten: isWriting = false
-        case .removed: break
+    init(_ kind: Kind, _ file: JournalFile?, in directory: LogDirectory) {
+        self.kind = kind
+        self.file = file
+        self.directory = directory
+    }
+
+    func perform() {
+        do throws(IOError) {
+            switch kind {
+            case .create(let range):
+                file = try JournalFile(in: directory)
+                try file?.prepare()
+                try file?.allocate(range)
+            case .grow(let range): try file?.allocate(range)
+            case .zero(let range):
+                let zeros = IOBuffer(byteCount: max(range.count, IOBuffer.alignedByteCount))
+                try file?.write([BufferSlice(zeros, 0..<range.count)], at: range.lowerBound)
+            case .remove: try file?.remove()
+            }
+        } catch {
+            failure = error
         }
-        journal?.handle(event, failure: failure)
+    }
+
+    /// The failure, if it means that the disk is broken.
+    var finalFailure: IOError? {
+        guard let failure, !failure.meansNoRoom else { return nil }
+        // A file system may accept O_DIRECT and still need larger blocks.
+        if case .create = kind, failure.meansNoHandle || failure.errno == .invalidArgument { return nil }
+        return failure
     }
 }

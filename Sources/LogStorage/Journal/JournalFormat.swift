@@ -6,19 +6,22 @@
 //   offset  size  field
 //   0       4     magic, "DMQJ"
 //   4       4     crc: CRC-32C of the next 12 bytes
-//   8       4     version, 1
+//   8       4     version, 2
 //   12      8     salt: a random number, repeated in each frame
 //
 // The other blocks hold frames, or zeros. A frame is one write. It begins at a block and is padded with
 // zeros, so no write touches a block with acknowledged records:
 //
-//   0       4     magic, "DMQF"
+//   0       4     magic, "DMQG"
 //   4       4     crc: CRC-32C from the salt to the end of the entries
 //   8       8     salt. Clients cannot know it, so bytes of a record are never taken for a frame.
 //   16      8     sequence: 1 for the first frame, then one more for each
 //   24      8     firstLiveSequence: frames before this one are retired, and their space may be reused
 //   32      4     byteCount: of this header and the entries
-//   36            entries
+//   36      8     durableSequence: the frames up to this one were durable when this write began
+//   44            entries
+//
+// In version 1 the magic is "DMQF", and the entries begin at 36. Its frames were written one at a time.
 //
 // An entry:
 //
@@ -33,7 +36,7 @@
 //   46            the topic's name, then the batches as they are in the segment
 //
 // The valid frame with the highest sequence says which frames are live: those from its `firstLiveSequence`
-// to itself.
+// to itself. Those up to its `durableSequence` must be there; later ones may be torn.
 
 internal import Base
 public import RecordFormat
@@ -67,13 +70,26 @@ enum JournalFormat {
     /// A multiple of the sector size of all common disks, as O_DIRECT requires.
     static let blockByteCount = 4096
     static let fileMagic: UInt32 = 0x444D_514A
-    static let frameMagic: UInt32 = 0x444D_5146
-    static let version: UInt32 = 1
+    static let frameMagic: UInt32 = 0x444D_5147
+    static let version: UInt32 = 2
     /// In both headers, the checksum covers what follows this position.
     static let checkedStart = 8
     static let fileHeaderByteCount = 20
-    static let frameHeaderByteCount = 36
+    static let frameHeaderByteCount = 44
     static let entryHeaderByteCount = 46
+    /// A greater length is damage. It leaves room for revocations beyond `JournalOptions.frameByteCount`.
+    static let largestFrameByteCount = 48 << 20
+
+    enum Version1 {
+        static let frameMagic: UInt32 = 0x444D_5146
+        static let frameHeaderByteCount = 36
+    }
+
+    struct FrameNumbers {
+        var sequence: UInt64 = 0
+        var firstLiveSequence: UInt64 = 0
+        var durableSequence: UInt64 = 0
+    }
 
     /// `byteCount` rounded up to whole blocks.
     static func padded(_ byteCount: Int) -> Int { (byteCount + blockByteCount - 1) & ~(blockByteCount - 1) }
@@ -86,14 +102,13 @@ enum JournalFormat {
     }
 
     /// Completes the frame whose entries end at `byteCount`.
-    static func storeFrameHeader(
-        salt: UInt64, sequence: UInt64, firstLiveSequence: UInt64, byteCount: Int, in buffer: IOBuffer
-    ) {
+    static func storeFrameHeader(salt: UInt64, _ numbers: FrameNumbers, byteCount: Int, in buffer: IOBuffer) {
         store(frameMagic, in: buffer, at: 0)
         store(salt, in: buffer, at: 8)
-        store(sequence, in: buffer, at: 16)
-        store(firstLiveSequence, in: buffer, at: 24)
+        store(numbers.sequence, in: buffer, at: 16)
+        store(numbers.firstLiveSequence, in: buffer, at: 24)
         store(UInt32(byteCount), in: buffer, at: 32)
+        store(numbers.durableSequence, in: buffer, at: 36)
         store(CRC32C.checksum(buffer.bytes(checkedStart..<byteCount)), in: buffer, at: 4)
     }
 

@@ -1,8 +1,7 @@
-/// The sizes and thresholds of a lane's journals. They are no settings: only tests change them, to reach with
-/// little data what a broker reaches under load. docs/decisions/0036-a-journal-for-small-appends.md has the
-/// measurements.
+/// The sizes and thresholds of journals. They are no settings: only tests change them, to reach with little
+/// data what a broker reaches under load. Decisions 0036 and 0061 have the reasons.
 public struct JournalOptions: Sendable {
-    /// A journal is created when this many small syncs have run beside others. A lane whose syncs never
+    /// A journal is created when this many small syncs have run beside others. A directory whose syncs never
     /// overlap gains nothing from it. With 0, the first small sync creates it.
     public var demandCount = 16
     /// A log that has more than this to sync at once syncs its segment: writing the bytes twice would cost
@@ -10,19 +9,19 @@ public struct JournalOptions: Sendable {
     public var bulkByteCount = 32 << 10
     /// The most that waits for one write of the journal. Further appends sync their segments.
     public var frameByteCount = 4 << 20
-    /// The file grows in such steps. It has to hold what arrives during one slow write.
+    /// Overlapping frames begin at least this far apart. Cloud volumes allow a few thousand requests a second.
+    public var overlapNanoseconds: UInt64 = 1_000_000
+    /// The file grows in such steps.
     public var growthByteCount = 4 << 20
+    /// The file grows until it has this much for each log that uses it.
+    public var byteCountPerLog = 256 << 10
     /// The file's largest size. A larger one needs fewer checkpoints, and takes longer to replay.
-    public var maximumByteCount = 128 << 20
-    /// A segment is synced in the background when the journal has this much of it. One sync of much more
-    /// would occupy the disk and delay the journal's writes.
+    public var maximumByteCount = 512 << 20
+    /// New blocks are written with zeros in such pieces, a multiple of four blocks; 0 for never.
+    public var zeroedByteCount = 256 << 10
+    /// A segment is synced in the background when the journal has this much of it, and a checkpoint syncs
+    /// this much at a time. Much more would occupy the disk and delay the frames.
     public var writeBackByteCount = 1 << 20
 
     public init() {}
-
-    /// The options for each of `laneCount` lanes. Together their journals take at most 1 GiB of a log
-    /// directory, unless that leaves a lane less than 16 MiB.
-    public init(laneCount: Int) {
-        maximumByteCount = min(maximumByteCount, max((1 << 30) / laneCount, 16 << 20))
-    }
 }

@@ -13,8 +13,15 @@ struct JournalReplay: Sendable {
     /// For each log with entries, the offset below which its records may have been acknowledged as durable.
     typealias DurableEnds = [TopicPartition: Offset]
 
-    /// Journals that are read, and segments that are written and synced, side by side.
-    private static let jobCount = JournalCheckpoint.largestSyncLimit
+    typealias Run = ([@Sendable () -> Void]) -> Void
+
+    /// What a log's segments have where its entries belong. The worst finding counts.
+    private enum Finding: Comparable { case complete, incomplete, foreign }
+
+    /// The segments that are read, written and synced side by side.
+    private static let jobCount = JournalCheckpoint.largestGroupSize
+    /// About this much of a segment is compared at a time.
+    private static let runByteCount: Int64 = 64 << 10
 
     private var fileSystem: any FileSystem { directory.fileSystem }
     private var logger: Logger { directory.logger.named("journal") }
@@ -23,7 +30,7 @@ struct JournalReplay: Sendable {
     ///   - wasShutDownCleanly: dmq removes its journals before it marks a directory as clean. If there is one
     ///     nevertheless, Kafka or an earlier release has used the directory since.
     ///   - run: runs jobs, side by side if it can, and returns when all have ended.
-    func run(wasShutDownCleanly: Bool, _ run: ([@Sendable () -> Void]) -> Void) throws -> DurableEnds {
+    func run(wasShutDownCleanly: Bool, _ run: Run) throws -> DurableEnds {
         let paths = try fileSystem.contents(ofDirectory: directory.path)
             .filter { $0.kind == .regular && LogLayout.isJournal($0.name) }
             .map { LogLayout.path(directory.path, $0.name) }.sorted()
@@ -34,11 +41,11 @@ struct JournalReplay: Sendable {
                 .warn, "journals discarded: another broker has used the directory since they were written",
                 [LogField("path", directory.path)])
         } else {
-            let logs = Array(try map(paths, run) { try read($0) }.joined())
-            for end in try map(logs, run, { try restore($0) }) { ends.merge(end, uniquingKeysWith: max) }
+            // Release 0.3.0 has left one for each lane. No two of them have entries of the same log.
+            for path in paths { ends.merge(try replay(path, run), uniquingKeysWith: max) }
             logger.log(
                 .info, "journals replayed",
-                [LogField("path", directory.path), LogField("partitions", logs.count)])
+                [LogField("path", directory.path), LogField("partitions", ends.count)])
         }
         for path in paths { try fileSystem.remove(path) }
         try fileSystem.syncDirectory(directory.path)
@@ -47,7 +54,7 @@ struct JournalReplay: Sendable {
 
     /// Transforms the items side by side. The results are in any order.
     private func map<Item: Sendable, Value: Sendable>(
-        _ items: [Item], _ run: ([@Sendable () -> Void]) -> Void,
+        _ items: [Item], _ run: Run,
         _ transform: @escaping @Sendable (Item) throws -> Value
     ) throws -> [Value] {
         let work = SharedWork<Item, Result<Value, any Error>>(items)
@@ -58,13 +65,31 @@ struct JournalReplay: Sendable {
         return try work.results.map { try $0.get() }
     }
 
-    /// The entries of each log in one journal. No other journal has entries of these logs.
-    private func read(_ path: String) throws -> [[JournalEntry]] {
-        let contents = try JournalContents(reading: try fileSystem.open(path, .read))
-        var damage = contents.damage
-        let logs = contents.replayedEntries { damage = "\($0)" }
-        if let damage { try reportDamage(path, damage) }
-        return logs
+    /// Compares all entries with their segments before it writes any: one foreign batch voids a log's entries.
+    private func replay(_ path: String, _ run: Run) throws -> DurableEnds {
+        let file = try fileSystem.open(path, .read)
+        let plan = try ReplayPlan(JournalContents(reading: file, keepsBytes: false))
+        if let damage = plan.damage { try reportDamage(path, damage) }
+        let logs = try map(plan.logs.values.sorted { $0.firstEntry < $1.firstEntry }, run) {
+            try prepare($0) ? $0 : nil
+        }.compactMap(\.self)
+        var findings = Dictionary(uniqueKeysWithValues: logs.map { ($0.partition, Finding.complete) })
+        try plan.forEachPart { part in
+            let open = part.filter { findings[$0[0].partition] ?? .foreign < .foreign }
+            for (partition, found) in try map(open, run, { ($0[0].partition, try compare($0)) }) {
+                findings[partition] = max(findings[partition] ?? found, found)
+            }
+        }
+        if findings.values.contains(.incomplete) {
+            try plan.forEachPart { part in
+                _ = try map(part.filter { findings[$0[0].partition] == .incomplete }, run) { try restore($0) }
+            }
+        }
+        let restored = logs.filter { findings[$0.partition] != .foreign }
+        _ = try map(restored, run) { log in
+            for baseOffset in log.segments.keys.sorted() { try open(log.partition, baseOffset)?.sync(.data) }
+        }
+        return restored.reduce(into: [:]) { $0[$1.partition] = $1.durableEndOffset }
     }
 
     /// It is unknown which logs the missing frames belonged to. Without its stored epoch, the broker counts
@@ -79,42 +104,57 @@ struct JournalReplay: Sendable {
 
     // MARK: One log
 
-    /// Writes the entries of one log to its segments, durably.
-    private func restore(_ all: [JournalEntry]) throws -> DurableEnds {
-        guard let last = all.last else { return [:] }
-        let path = LogLayout.path(directory.path, LogLayout.directoryName(last.partition))
-        guard try fileSystem.attributes(of: path) != nil, try belongs(path, to: last.topicID) else {
-            return [:]
+    private func path(of partition: TopicPartition) -> String {
+        LogLayout.path(directory.path, LogLayout.directoryName(partition))
+    }
+
+    /// - Returns: false if the log is gone.
+    private func prepare(_ log: ReplayPlan.Log) throws -> Bool {
+        let path = path(of: log.partition)
+        guard try fileSystem.attributes(of: path) != nil, try belongs(path, to: log.topicID) else {
+            return false
         }
-        let entries = all.filter { $0.topicID == last.topicID }
-        var runs: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
-        var files: [any File] = []
+        for (baseOffset, position) in log.segments.sorted(by: { $0.key < $1.key }) {
+            // After a failed write-back, the page cache shows bytes that the disk does not have.
+            guard let file = try open(log.partition, baseOffset) else { continue }
+            directory.discardCache(of: file, from: position)
+        }
+        return true
+    }
+
+    private func compare(_ entries: [JournalEntry]) throws -> Finding {
+        var finding = Finding.complete
+        try forEachDifference(entries) { file, run, stored in
+            guard finding != .foreign else { return }
+            finding = try holdsOtherBatches(file, run, stored) ? .foreign : .incomplete
+            guard finding == .foreign else { return }
+            logger.log(
+                .warn,
+                "journal entries discarded: another broker has changed the log since they were written",
+                [LogField("path", file.path)])
+        }
+        return finding
+    }
+
+    /// Writing only what differs lets a killed broker start on a full copy-on-write file system.
+    private func restore(_ entries: [JournalEntry]) throws {
+        try forEachDifference(entries) { file, run, _ in
+            try file.write(run.map(\.batches), at: run[run.startIndex].position)
+        }
+    }
+
+    private func forEachDifference(
+        _ entries: [JournalEntry],
+        _ body: (any File, _ run: ArraySlice<JournalEntry>, _ stored: BufferSlice) throws -> Void
+    ) throws {
         let segments = Dictionary(grouping: entries, by: \.segmentBaseOffset)
         for (baseOffset, inSegment) in segments.sorted(by: { $0.key < $1.key }) {
-            guard let file = try open(LogLayout.path(path, LogLayout.fileName(.log, baseOffset))) else {
-                continue
+            guard let file = try open(entries[0].partition, baseOffset) else { continue }
+            for run in Self.contiguousRuns(inSegment) {
+                let stored = read(run, of: file)
+                if !Self.matches(run, stored) { try body(file, run, stored) }
             }
-            // After a failed write-back, the page cache shows bytes that the disk does not have.
-            directory.discardCache(of: file, from: inSegment[0].position)
-            files.append(file)
-            runs += Self.contiguousRuns(inSegment).map { (file, $0) }
         }
-        var missing: [(file: any File, entries: ArraySlice<JournalEntry>)] = []
-        for (file, run) in runs {
-            let stored = read(run, of: file)
-            if try holdsOtherBatches(file, run, stored) {
-                logger.log(
-                    .warn,
-                    "journal entries discarded: another broker has changed the log since they were written",
-                    [LogField("path", file.path)])
-                return [:]
-            }
-            // Writing only what differs lets a killed broker start on a full copy-on-write file system.
-            if !Self.matches(run, stored) { missing.append((file, run)) }
-        }
-        for (file, run) in missing { try file.write(run.map(\.batches), at: run[run.startIndex].position) }
-        for file in files { try file.sync(.data) }
-        return entries.last { $0.kind == .append }.map { [last.partition: $0.endOffset] } ?? [:]
     }
 
     /// Whether the directory at `path` is a log of that topic. If its ID is unreadable, it gets the entries:
@@ -129,7 +169,8 @@ struct JournalReplay: Sendable {
         }
     }
 
-    private func open(_ path: String) throws(IOError) -> (any File)? {
+    private func open(_ partition: TopicPartition, _ baseOffset: Offset) throws(IOError) -> (any File)? {
+        let path = LogLayout.path(path(of: partition), LogLayout.fileName(.log, baseOffset))
         do {
             return try fileSystem.open(path, .readWrite)
         } catch {
@@ -138,13 +179,15 @@ struct JournalReplay: Sendable {
         }
     }
 
-    /// Splits the entries of a segment where a direct sync has covered the bytes between them.
+    /// Splits the entries of a segment where a direct sync has covered the bytes between them, and where a
+    /// run gets long.
     private static func contiguousRuns(_ entries: [JournalEntry]) -> [ArraySlice<JournalEntry>] {
         var runs: [ArraySlice<JournalEntry>] = []
         var start = 0
         for (index, entry) in entries.enumerated() {
             let end = entry.position + Int64(entry.batches.byteCount)
-            guard index + 1 == entries.count || entries[index + 1].position != end else { continue }
+            let continues = index + 1 < entries.count && entries[index + 1].position == end
+            if continues, end - entries[start].position < runByteCount { continue }
             runs.append(entries[start...index])
             start = index + 1
         }

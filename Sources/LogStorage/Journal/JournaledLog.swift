@@ -1,12 +1,14 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Connects one log with the journal of its lane and directory, and knows what the journal has of that log.
+/// Connects one log with the journal of its directory, and knows what the journal has of that log.
 ///
 /// The journal keeps this object while it has the log's entries, also after the log is closed. If the log was
-/// abandoned without a sync, its entries are then never retired, and the next start replays them.
+/// abandoned without a sync, its entries are then never retired, and the next start replays them. Other
+/// threads than the log's lane use only `member`.
 final class JournaledLog {
-    unowned let journal: Journal
+    unowned let journal: LaneJournal
+    let member: JournalMember
     let partition: TopicPartition
     private let topicID: TopicID
     /// Cleared when the log is closed. Not weak, which would slow down every append.
@@ -20,13 +22,11 @@ final class JournaledLog {
     private var firstSequence: UInt64 = 0
     /// The frame with the log's revocation, while that is being written.
     var revocationSequence: UInt64?
-    /// Whether the journal's next checkpoint knows of this log.
-    var isListed = false
     /// The end offset of the newest entry.
     private var endOffset = Offset.zero
     /// The records below this offset are durable in their segments.
     private var segmentEndOffset = Offset.zero
-    /// The value of `endOffset` when the running checkpoint began.
+    /// The value of `endOffset` when a checkpoint last asked for a sync.
     private var checkpointOffset = Offset.zero
     private var isRevoking = false
     /// Set while the log prepares for another lane: it gets no more entries, and syncs its segment instead.
@@ -38,8 +38,9 @@ final class JournaledLog {
     /// Whether the last sync of the segment was large. The next one probably is too, so nothing is copied.
     private var isBulk = false
 
-    init(_ journal: Journal, _ partition: TopicPartition, _ topicID: TopicID) {
+    init(_ journal: LaneJournal, _ partition: TopicPartition, _ topicID: TopicID) {
         self.journal = journal
+        member = journal.member
         self.partition = partition
         self.topicID = topicID
     }
@@ -52,19 +53,19 @@ final class JournaledLog {
         _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, mayDelay: Bool
     ) -> Bool {
         let journal = self.journal
-        guard journal.isOpen, !isBulk, !isRevoking, !isSuspended else { return false }
+        guard journal.progress.state == .open, !isBulk, !isRevoking, !isSuspended else { return false }
         let byteCount = stagedByteCount(journal) + extent.byteCount
-        guard byteCount <= journal.options.bulkByteCount,
-            journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
+        guard byteCount <= journal.shared.options.bulkByteCount,
+            let sequence = journal.stage(batches, extent, kind, of: self, mayDelay: mayDelay)
         else { return false }
-        lastSequence = journal.nextSequence
+        lastSequence = sequence
         frameByteCount = byteCount
         endOffset = extent.endOffset
         unsyncedByteCount += extent.byteCount
         return true
     }
 
-    private func stagedByteCount(_ journal: Journal) -> Int {
+    private func stagedByteCount(_ journal: LaneJournal) -> Int {
         lastSequence == journal.nextSequence ? frameByteCount : 0
     }
 
@@ -72,16 +73,16 @@ final class JournaledLog {
     func noteWritten(_ endOffset: Offset, in sequence: UInt64) {
         // A truncation may have voided the entry, and given its offsets to other records.
         guard lastSequence > 0, sequence >= firstSequence else { return }
-        if unsyncedByteCount >= journal.options.writeBackByteCount { syncSegment() }
+        if unsyncedByteCount >= journal.shared.options.writeBackByteCount { syncSegment() }
         commit?.noteJournaled(through: endOffset)
     }
 
     /// The log syncs its segment for `byteCount` bytes that the journal does not have.
     func noteDirectSync(byteCount: Int) {
         let journal = self.journal
-        isBulk = stagedByteCount(journal) + byteCount > journal.options.bulkByteCount
+        isBulk = stagedByteCount(journal) + byteCount > journal.shared.options.bulkByteCount
         unsyncedByteCount = 0
-        if !isBulk { journal.noteSmallSync() }
+        if !isBulk, journal.progress.state == .absent { journal.shared.noteSmallSync() }
     }
 
     // MARK: Checkpoints
@@ -94,10 +95,7 @@ final class JournaledLog {
 
     var isCheckpointed: Bool { segmentEndOffset >= checkpointOffset }
 
-    func beginCheckpoint() {
-        isListed = false
-        checkpointOffset = endOffset
-    }
+    func beginCheckpoint() { checkpointOffset = endOffset }
 
     func syncSegment() {
         if commit?.syncInBackground() == true { unsyncedByteCount = 0 }

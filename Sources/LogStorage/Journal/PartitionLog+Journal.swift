@@ -3,14 +3,19 @@ internal import SystemIO
 
 // What a log has to do so that a replay of the journal never changes it wrongly; `Journal` has the rules.
 extension PartitionLog {
-    /// Lets the log's small appends use the journal of its lane and directory. Only for logs of a `LogStore`,
+    /// Lets the log's small appends use the journal of its directory. Only for logs of a `LogStore`,
     /// which replays journals when it is opened. The metadata log stays out, so that the quorum never waits
     /// for other partitions.
     func joinJournal() {
-        guard let topicID, !topicID.isReserved, lane.appendMethod == .direct, commit.journaled == nil else {
-            return
-        }
-        commit.join(JournaledLog(lane.journal(of: directory), partition, topicID))
+        guard let topicID, !topicID.isReserved, lane.appendMethod == .direct, commit.journaled == nil,
+            let journal = lane.journal(of: directory)
+        else { return }
+        commit.join(JournaledLog(journal, partition, topicID))
+    }
+
+    /// If records of the log wait for the journal, the nanoseconds that its writes usually take.
+    public var awaitedJournalNanoseconds: UInt64? {
+        commit.awaitsJournal ? commit.journaled?.journal.progress.usualWriteNanoseconds : nil
     }
 
     /// Blocks until the log's segments are synced and its entries are void. Call it before a truncation.
@@ -44,16 +49,18 @@ extension PartitionLog {
     /// Has those frames retired, and calls `step` in a later turn; also if the journal fails.
     func afterRetirement(through sequence: UInt64, _ step: @escaping () -> Void) {
         guard let journal = commit.journaled?.journal else { return step() }
-        journal.watch(until: { [unowned journal] in journal.retire(through: sequence) }) { [self] in
+        journal.shared.retire(through: sequence)
+        journal.watch(until: { [unowned journal] in journal.isRetired(sequence) }) { [self] in
             afterFileWork(step)
         }
     }
 
-    /// Blocks until the frames up to `sequence` are retired.
+    /// Blocks until the frames up to `sequence` are retired, which needs the other lanes too.
     func awaitRetirement(through sequence: UInt64) throws(LogError) {
         guard let journal = commit.journaled?.journal else { return }
+        journal.shared.retire(through: sequence)
         do {
-            try journal.wait { journal.retire(through: sequence) }
+            try journal.wait { journal.isRetired(sequence) }
         } catch {
             throw directory.writeFailed(error)
         }
@@ -73,12 +80,15 @@ extension LogManager {
         }
     }
 
-    /// Removes the lane's journals after its logs are closed. A journal that is still needed stays.
+    /// Leaves the journals after the lane's logs are closed. A journal that is still needed stays.
     func closeJournals() {
         for journal in lane.journals { journal.watchers.removeAll() }
-        for journal in lane.journals where journal.directory.failure == nil {
+        for journal in lane.journals {
+            let isSynced = logs.values.allSatisfy {
+                $0.directory !== journal.directory || $0.commit.journaled?.isSegmentSynced != false
+            }
             do {
-                try journal.close()
+                try journal.close(isSynced: isSynced)
             } catch {
                 store.opened(journal.directory)?.noteUnclean()
             }

@@ -30,8 +30,6 @@ struct AppendRequest {
     /// one's.
     var generation: UInt32 = 0
 
-    var isSyncedByWrite: Bool { isWrite && file?.syncMethod == .byWrite }
-
     /// Notes that the kernel has taken the next `byteCount` bytes.
     mutating func advance(by byteCount: Int) {
         cursor.advance(by: byteCount, in: slices)
@@ -126,15 +124,6 @@ final class AppendRequestPool {
     func noteSyncError(_ errno: Errno, _ index: Int) {
         guard let file = places[index].file else { return }
         places[index].failure = file.syncMethod.failure(errno, path: file.path)
-    }
-
-    /// Delivers the events of a write that has synced itself (`SyncMethod.byWrite`).
-    /// - Returns: their number.
-    func deliverSyncedWrite(_ index: Int) -> Int {
-        let isSynced = places[index].failure == nil && places[index].wantsSync
-        deliver(.written, index)
-        if isSynced { deliver(.synced, index) }
-        return isSynced ? 2 : 1
     }
 
     /// Writes the request's bytes by a system call of this thread; a failure is noted in the request.

@@ -4,7 +4,6 @@ internal import Glibc
 
 /// The append queue for where the kernel refuses io_uring: the lane writes with pwritev when it submits, a
 /// few threads call fdatasync, and their outcomes come back through an eventfd that epoll waits for.
-/// The threads also write to files of `OpenMode.createSynced`, because those writes wait for the disk.
 public final class EpollAppendQueue: AppendQueue {
     public var name: String { "epoll" }
     public var pendingCount: Int { requests.count }
@@ -57,7 +56,7 @@ public final class EpollAppendQueue: AppendQueue {
 
     public func submit() {
         while let index = backlog.removeFirst() {
-            if requests.places[index].isWrite && !requests.places[index].isSyncedByWrite {
+            if requests.places[index].isWrite {
                 requests.writeNow(index)
                 ready.append(ReadyEvent(event: .written, index: index))
                 if requests.places[index].failure != nil { continue }
@@ -68,11 +67,9 @@ public final class EpollAppendQueue: AppendQueue {
 
     private func startSync(_ index: Int) {
         guard let file = requests.places[index].file else { return }
-        var job = SyncThreads.Job(
-            descriptor: file.descriptor, device: file.device, index: index, method: file.syncMethod)
-        if requests.places[index].isSyncedByWrite {
-            job.write = (file, requests.places[index].slices, requests.places[index].position)
-        }
+        let job = SyncThreads.Job(
+            descriptor: file.descriptor, device: file.device, index: index, method: file.syncMethod,
+            disturbed: file.disturbed == nil ? nil : file)
         do {
             try threads.add(job)
             syncsUnderWay += 1
@@ -132,12 +129,8 @@ public final class EpollAppendQueue: AppendQueue {
             left -= 1
             syncsUnderWay -= 1
             if let error = outcome.error { requests.noteSyncError(error, outcome.index) }
-            if requests.places[outcome.index].isSyncedByWrite {
-                count += requests.deliverSyncedWrite(outcome.index)
-            } else {
-                requests.deliver(.synced, outcome.index)
-                count += 1
-            }
+            requests.deliver(.synced, outcome.index)
+            count += 1
         }
         return count
     }

@@ -11,7 +11,6 @@ internal import Glibc
 /// | write | write |
 /// | write then sync, method `linked` | write, linked to fdatasync |
 /// | write then sync, method `inline` | pwritev by the lane at `submit`, then fdatasync by the ring |
-/// | write then sync, file of `OpenMode.createSynced` | write |
 ///
 /// A write that comes back short, which also cancels the sync linked to it, is continued with what is left,
 /// linked again. Requests wait in a backlog while as many are under way as the completion queue holds, so it
@@ -154,7 +153,7 @@ public final class RingAppendQueue: AppendQueue {
         } else if requests.places[index].cursor.remaining == 0 {
             requests.places[index].isWritten = true
             finishInline(index)
-        } else if writeMethod == .inline && file.syncMethod != .byWrite || !file.isWritable {
+        } else if writeMethod == .inline || !file.isWritable {
             requests.writeNow(index)
             finishInline(index)
         } else {
@@ -189,7 +188,7 @@ public final class RingAppendQueue: AppendQueue {
         let isWhole =
             byteCount == requests.places[index].cursor.remaining
             && byteCount <= SubmissionRing.maximumByteCount
-        let linked = requests.places[index].wantsSync && isWhole && file.syncMethod != .byWrite
+        let linked = requests.places[index].wantsSync && isWhole
         let taken: Bool
         if count == 1, let start = vectors[0].iov_base {
             taken = ring.prepareWrite(
@@ -317,7 +316,6 @@ public final class RingAppendQueue: AppendQueue {
         if result > 0 {
             requests.places[index].advance(by: Int(result))
             if requests.places[index].isWritten {
-                if requests.places[index].isSyncedByWrite { return requests.deliverSyncedWrite(index) }
                 let owesSync = requests.places[index].wantsSync && !requests.places[index].isSyncInFlight
                 if owesSync { goOn(index) }
                 requests.deliver(.written, index)

@@ -4,7 +4,6 @@ internal import Base
 ///
 /// They are started with the first sync, so that a lane that never syncs has none, and end with `stop`. Each
 /// device has its own queue and its own share of the threads, so a slow disk delays no sync of another.
-/// Writes that sync themselves have a further share on each device, so they never wait behind syncs.
 final class SyncThreads: @unchecked Sendable {
     // @unchecked: everything that changes is touched only with the monitor's lock held, but for `threads`,
     // which only the owner of the queue touches.
@@ -15,8 +14,8 @@ final class SyncThreads: @unchecked Sendable {
         /// The request's subscript in its queue.
         let index: Int
         var method = SyncMethod.data
-        /// Set if the job is a write that syncs itself.
-        var write: (file: PosixFile, slices: [BufferSlice], position: Int64)?
+        /// The file, if its disk may be a `ModelledVolume`.
+        var disturbed: PosixFile?
     }
 
     struct Outcome {
@@ -26,16 +25,13 @@ final class SyncThreads: @unchecked Sendable {
 
     private struct Device {
         let number: UInt64
-        let takesWrites: Bool
-        /// The number of threads that its jobs may hold.
-        let limit: Int
         var jobs = Backlog<Job>()
         /// Threads that are syncing a file of this device.
         var busyCount = 0
     }
 
     private let monitor = Monitor()
-    /// At most two for each log directory.
+    /// At most one for each log directory.
     private var devices: [Device] = []
     private var outcomes = Backlog<Outcome>()
     private var isStopping = false
@@ -60,27 +56,18 @@ final class SyncThreads: @unchecked Sendable {
     /// Queues a sync. The descriptor must stay open until its outcome is taken.
     /// - Throws: when there is no thread at all and none can be started.
     func add(_ job: Job) throws(IOError) {
-        let takesWrites = job.write != nil
-        let share = takesWrites ? Self.writeLimit : limit
-        if threads.isEmpty { try startThreads(upTo: share) }
+        if threads.isEmpty { try startThreads(upTo: limit) }
         let newThreadCount: Int? = monitor.locked {
             var index = 0
-            while index < devices.count,
-                devices[index].number != job.device || devices[index].takesWrites != takesWrites
-            {
-                index += 1
-            }
+            while index < devices.count, devices[index].number != job.device { index += 1 }
             let isNew = index == devices.count
-            if isNew { devices.append(Device(number: job.device, takesWrites: takesWrites, limit: share)) }
+            if isNew { devices.append(Device(number: job.device)) }
             devices[index].jobs.append(job)
             monitor.wakeOne()
-            return isNew ? devices.reduce(0) { $0 + $1.limit } : nil
+            return isNew ? devices.count * limit : nil
         }
         if let newThreadCount { try startThreads(upTo: newThreadCount) }
     }
-
-    /// A journal has one write of records in flight, and one that extends its file.
-    private static let writeLimit = 2
 
     private func startThreads(upTo count: Int) throws(IOError) {
         while threads.count < count {
@@ -96,17 +83,13 @@ final class SyncThreads: @unchecked Sendable {
     }
 
     static func perform(_ job: Job) -> Errno? {
-        guard let (file, slices, position) = job.write else { return job.method.sync(job.descriptor) }
-        do throws(IOError) {
-            try file.write(slices, at: position)
-            return nil
-        } catch {
-            return error.errno
-        }
+        job.disturbed?.waitForModelledSync()
+        return job.method.sync(job.descriptor)
     }
 
     private func work() {
-        while let (outcome, deviceIndex) = performNextJob() {
+        while let (job, deviceIndex) = nextJob() {
+            let outcome = Outcome(index: job.index, error: sync(job))
             let isFirst = monitor.locked {
                 devices[deviceIndex].busyCount -= 1
                 outcomes.append(outcome)
@@ -116,17 +99,11 @@ final class SyncThreads: @unchecked Sendable {
         }
     }
 
-    /// The job is released on return, so its owner can reuse the array of a write without a copy.
-    private func performNextJob() -> (outcome: Outcome, deviceIndex: Int)? {
-        guard let (job, deviceIndex) = nextJob() else { return nil }
-        return (Outcome(index: job.index, error: sync(job)), deviceIndex)
-    }
-
     /// Waits for a job of a device that has not used up its share of the threads.
     private func nextJob() -> (job: Job, deviceIndex: Int)? {
         monitor.locked { () -> (job: Job, deviceIndex: Int)? in
             while !isStopping {
-                if let index = devices.firstIndex(where: { !$0.jobs.isEmpty && $0.busyCount < $0.limit }),
+                if let index = devices.firstIndex(where: { !$0.jobs.isEmpty && $0.busyCount < limit }),
                     let job = devices[index].jobs.removeFirst()
                 {
                     devices[index].busyCount += 1

@@ -1,12 +1,15 @@
 internal import Base
 
-/// Applies the `DiskDisturbance` that a file names to a `PosixFileSystem`. Any thread may call.
+/// Applies the `DiskDisturbance` or the `ModelledVolume` that a file names to a `PosixFileSystem`. Any
+/// thread may call.
 ///
 /// The threads that use the disk read the file themselves, at most ten times a second. So an idle node does
 /// not wake up for it, and a fault can end while all threads wait.
 public final class DisturbedDisk: Sendable {
     private struct Reading: Sendable {
         var disturbance: DiskDisturbance?
+        var volume: ModelledVolume?
+        var debt = ModelledVolume.Debt()
         var expiry: UInt64 = 0
     }
 
@@ -28,7 +31,8 @@ public final class DisturbedDisk: Sendable {
         let now = self.now
         return reading.withLock { reading in
             if now >= reading.expiry {
-                reading.disturbance = DiskDisturbance(KernelText.content(of: path))
+                let text = KernelText.content(of: path)
+                (reading.disturbance, reading.volume) = (DiskDisturbance(text), ModelledVolume(text))
                 reading.expiry = now.adding(milliseconds: Self.readMilliseconds)
             }
             return reading.disturbance
@@ -41,6 +45,16 @@ public final class DisturbedDisk: Sendable {
     func waitToSync() {
         let start = now
         while holds(syncAt: start) { sleep() }
+    }
+
+    /// Takes as long as the modelled volume would for a sync. Syncs through io_uring do not come here.
+    func waitForVolume(byteCount: Int, changesMetadata: Bool) {
+        let now = self.now
+        let end = reading.withLock { reading in
+            let volume = reading.volume
+            return volume?.end(ofSyncOf: byteCount, changesMetadata: changesMetadata, at: now, &reading.debt)
+        }
+        if let end { pause.wait(nanoseconds: end - now) }
     }
 
     func waitToWrite() { while disturbance == .freeze { sleep() } }

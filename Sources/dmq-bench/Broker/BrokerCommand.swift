@@ -56,7 +56,8 @@ enum BrokerCommand {
                     "Measures 6, 100 and 1000 partitions with batches of 16KiB, on one node at 20000 records "
                         + "per second, on three nodes at 5000, and on both without a limit. --partitions, "
                         + "--nodes, --pace, --rate and --batch-bytes replace these values.",
-                    "All twelve loads take about 7 minutes for each of the --repeat runs.",
+                    "A run takes 60s unless --duration is given, so all twelve loads take half an hour for each "
+                        + "of the --repeat runs.",
                 ]),
             CommandDescription(
                 name: "batch-cost",
@@ -130,14 +131,15 @@ enum BrokerCommand {
                 summary: "latency, backfill, scrub, keyed: records per second"),
             CommandOption(
                 "duration", .duration, default: "10s",
-                summary: "length of a run at a rate, of a keyed run, or of an idle measurement"),
+                summary: "length of a run at a rate, or of an idle measurement; keyed: 60s"),
             CommandOption(
                 "warm-up", .duration, default: "3s",
                 summary: "keyed, batch-cost, backfill, scrub: time to write before measuring"),
             CommandOption(
                 "producers", .integer(1...10_000), default: "1000", summary: "crowd: number of producers"),
             CommandOption(
-                "consumers", .integer(0...1000), default: "50", summary: "crowd: number of consumers"),
+                "consumers", .integer(0...1000), default: "50",
+                summary: "crowd: number of consumers; keyed: none unless given"),
             CommandOption(
                 "requests", .integer(1...100_000_000), default: "300000",
                 summary: "crowd: produce requests per run"),

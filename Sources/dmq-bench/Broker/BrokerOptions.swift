@@ -64,6 +64,10 @@ struct BrokerOptions: Equatable {
         reader.integer("members", &memberCount)
         reader.integer("groups", &groupCount)
         reader.duration("duration", &duration)
+        // A shorter run ends before the journal's second lap and the kernel's write-back.
+        if BrokerCommand.Action(command) == .keyed, !command.has("duration"), !suite.isSmoke {
+            duration = .seconds(60)
+        }
         reader.duration("warm-up", &warmUp)
         tieringPart = command.textIfGiven("part").flatMap { TieringPart(rawValue: $0) }
         keyed = KeyedOptions(command)
@@ -119,6 +123,12 @@ struct BrokerOptions: Equatable {
         if duration < .milliseconds(10) || duration > .seconds(3600) {
             return "--duration must be from 10ms to 1h"
         }
+        if let kafka = keyed.kafka {
+            if keyed.volume != nil { return "--kafka needs --disk real" }
+            if !kafka.isComplete { return "--kafka must be a folder with bin/kafka-server-start.sh" }
+        }
+        // Earlier releases would ignore the model, and run at the speed of memory.
+        if keyed.volume != nil, keyed.baselineServer != nil { return "--baseline-server needs --disk real" }
         return keyed.pace == .unlimited && keyed.rate != nil ? "--rate contradicts --pace unlimited" : nil
     }
 

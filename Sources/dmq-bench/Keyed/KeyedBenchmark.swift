@@ -1,10 +1,14 @@
+import Base
 import LogStorage
+import SystemIO
 internal import TextFormats
 
 /// Producers whose keys spread small batches over all partitions: synced beside page-cache durability, or
 /// beside another build.
 final class KeyedBenchmark: BrokerBenchmark, Benchmark {
     private let point: KeyedPoint
+    /// The latencies of the last run with page-cache durability.
+    private var pageCacheLatency: LatencyHistogram?
 
     private static let topic = "benchmark"
     private static let producerCount = 4
@@ -12,6 +16,13 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
     private static let lingerMilliseconds = 5
     /// The C program has no rolls or checkpoints to wait for.
     private static let longestReferenceNanoseconds: UInt64 = 3_000_000_000
+    /// The JVM compiles for about this long.
+    private static let kafkaWarmUp = Duration.seconds(45)
+    private static let syncTimes = [
+        Metric("sync time of the disk", "us") { $0.addedSyncTimes.map { Double($0.syncNanoseconds) / 1000 } },
+        Metric("added to p50", "sync times") { $0.addedSyncTimes?.median },
+        Metric("added to p99", "sync times") { $0.addedSyncTimes?.tail },
+    ]
     private static let latency = Metric.latencies("acknowledged") { $0.operationLatency }
 
     init(_ point: KeyedPoint, _ options: BrokerOptions, _ directory: WorkDirectory, hasTargets: Bool) {
@@ -22,7 +33,10 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
 
     private static func targets(_ point: KeyedPoint) -> [Target] {
         if point.rate != nil {
-            return [Target(latency[0], .ratioAtMost(1.5)), Target(latency[1], .ratioAtMost(3))]
+            return [
+                Target(latency[0], .ratioAtMost(point.nodeCount == 1 ? 1.5 : 2)),
+                Target(latency[1], .ratioAtMost(3)),
+            ]
         }
         // With few partitions batches are full, and the disk's bandwidth decides.
         return point.partitionCount < 100 ? [] : [Target(.throughput, .ratioAtLeast(0.8))]
@@ -45,18 +59,30 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
             ("batch", ByteCountText.format(Int64(point.batchByteCount))),
             ("linger", "\(Self.lingerMilliseconds) ms"), ("producers", "\(Self.producerCount)"),
             ("run", DurationText.format(nanoseconds: options.durationNanoseconds)),
+            ("lanes", options.keyed.laneCount.map { "\($0)" } ?? "default"),
+            ("consumers", "\(options.keyed.consumerCount)"),
+            ("disk", options.keyed.volume == nil ? "real" : "cloud"),
         ] + options.settings.map { ("set", $0) }
     }
 
     var metrics: [Metric] {
-        Self.latency + [.worstLatency, .throughput, .records] + (point.rate == nil ? [.worstRecords] : [])
-            + [.processorTime, .timePerBatch, .recordsPerBatch, .brokerCoreShare, .clientCoreShare, .memory]
-            + LogUpkeep.metrics
+        let groups: [[Metric]] = [
+            Self.latency, [.worstLatency], point.rate == nil ? [.worstRecords] : Self.syncTimes,
+            Metric.latencies("end to end") { $0.deliveryLatency },
+            [.throughput, .records, .processorTime, .timePerBatch, .recordsPerBatch],
+            [.brokerCoreShare, .clientCoreShare, .memory], DiskWork.metrics, LogUpkeep.metrics,
+        ]
+        return groups.flatMap(\.self)
     }
 
-    /// The C program has one disk and a fixed rate.
     var references: [Reference] {
-        guard point.nodeCount == 1, let rate = point.rate else { return [] }
+        if let kafka = options.keyed.kafka {
+            return [("Kafka", AckDurability.pageCache), ("Kafka, synced", .synced)].map { name, durability in
+                Reference(name: name) { [self] in try measure(options.server, durability, kafka: kafka) }
+            }
+        }
+        // The C program has one real disk and a fixed rate.
+        guard point.nodeCount == 1, options.keyed.volume == nil, let rate = point.rate else { return [] }
         return ScatteredAppends(
             fileCount: point.partitionCount, recordByteCount: options.recordByteCount, rate: rate,
             durationNanoseconds: min(options.durationNanoseconds, Self.longestReferenceNanoseconds),
@@ -66,41 +92,71 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
 
     func prepare() throws {}
 
-    func run() throws -> Sample { try measure(options.server, .synced) }
+    func run() throws -> Sample {
+        let modelled = options.keyed.volume.map { UInt64($0.syncMicroseconds) * 1000 }
+        let syncTime = try modelled ?? DiskWork.syncTime(in: directory)
+        var sample = try measure(options.server, .synced)
+        guard let cached = pageCacheLatency else { return sample }
+        let added = [50.0, 99].map { percent -> Double in
+            (Double(sample.operationLatency.percentile(percent)) - Double(cached.percentile(percent)))
+                / Double(max(syncTime, 1))
+        }
+        sample.addedSyncTimes = (added[0], added[1], syncTime)
+        return sample
+    }
 
     func runBaseline() throws -> Sample {
-        guard let other = options.keyed.baselineServer else { return try measure(options.server, .pageCache) }
-        return try measure(other, .synced)
+        if let other = options.keyed.baselineServer { return try measure(other, .synced) }
+        let sample = try measure(options.server, .pageCache)
+        pageCacheLatency = sample.operationLatency
+        return sample
     }
 
     func finish() throws {}
 
     /// One run, on nodes of its own.
-    private func measure(_ server: String, _ durability: AckDurability) throws -> Sample {
+    private func measure(_ server: String, _ durability: AckDurability, kafka: KafkaInstallation? = nil)
+        throws -> Sample
+    {
         var options = options
         options.server = server
         options.durability = durability
         options.settings =
             LogUpkeep.settings(
-                partitionCount: point.partitionCount, runNanoseconds: options.durationNanoseconds)
+                partitionCount: point.partitionCount, runNanoseconds: options.durationNanoseconds,
+                hasConsumers: options.keyed.consumerCount > 0)
             + options.settings
-        let cluster = try TestedCluster(nodeCount: point.nodeCount, options, directory, named: "keyed")
+        if let count = options.keyed.laneCount { options.settings.append("dmq.lanes=\(count)") }
+        if kafka != nil, !options.suite.isSmoke { options.warmUp = max(options.warmUp, Self.kafkaWarmUp) }
+        var directory = directory
+        if let volume = options.keyed.volume {
+            directory = try WorkDirectory(in: "/dev/shm")
+            try directory.write("\(volume)", to: "\(directory.path)/disk")
+            options.settings += ["dmq.disk.fault.file=\(directory.path)/disk", "dmq.io.back.end=epoll"]
+        }
+        let cluster = try TestedCluster(
+            nodeCount: point.nodeCount, options, directory, named: "keyed", kafka: kafka)
+        return try measure(cluster, options)
+    }
+
+    private func measure(_ cluster: TestedCluster, _ options: BrokerOptions) throws -> Sample {
         // The nodes must outlast the clients.
         defer { withExtendedLifetime(cluster) {} }
         try cluster.makeTopic(Self.topic, partitionCount: point.partitionCount)
         var load = try options.traffic(
-            .produce, port: cluster.port(of: 0),
+            options.keyed.consumerCount > 0 ? .mixed : .produce, port: cluster.port(of: 0),
             [
                 "--topic", Self.topic, "--connections", "\(Self.producerCount)", "--keys", "\(Self.keyCount)",
                 "--batch", "\(point.batchByteCount)", "--linger", "\(Self.lingerMilliseconds)ms",
             ])
         load.rate = point.rate
+        (load.producerCount, load.consumerCount) = (Self.producerCount, options.keyed.consumerCount)
         // A smoke run would take seconds to empty full buffers.
         if options.suite.isSmoke { load.producer.bufferByteCount = 1 << 20 }
         return try BlockingTraffic.run(load) { traffic in
             var sample = try LogUpkeep.counted(
                 in: cluster.dataPath(of: 0), topic: Self.topic, partitionCount: point.partitionCount
-            ) { try traffic.measure(.children(cluster.children)) }
+            ) { try DiskWork.counted(of: cluster) { try traffic.measure(.children(cluster.children)) } }
             sample.residentByteCount = cluster.residentByteCount
             return sample
         }

@@ -1,4 +1,5 @@
 internal import CommandLineKit
+import SystemIO
 
 /// One load of `dmq-bench broker keyed`.
 struct KeyedPoint: Equatable {
@@ -21,6 +22,11 @@ struct KeyedOptions: Equatable {
     var batchByteCount: Int?
     /// The path of another `dmq`, which replaces page-cache durability as the baseline.
     var baselineServer: String?
+    var kafka: KafkaInstallation?
+    /// The disk that each node gets in place of the real one.
+    var volume: ModelledVolume?
+    var laneCount: Int?
+    var consumerCount = 0
     var isSmoke = false
 
     static let commandOptions = [
@@ -31,6 +37,13 @@ struct KeyedOptions: Equatable {
         CommandOption(
             "baseline-server", .text, placeholder: "PATH",
             summary: "keyed, batch-cost: compare with this dmq, synced, instead of with the page cache"),
+        CommandOption("lanes", .integer(1...256), summary: "keyed: lanes of each node [one for each core]"),
+        CommandOption(
+            "disk", .choice(["real", "cloud"]), default: "real",
+            summary: "keyed: cloud gives each node a modelled volume (1 ms, 3000 requests/s, 125 MB/s)"),
+        CommandOption(
+            "kafka", .text, placeholder: "PATH",
+            summary: "keyed: also measure this installation of Kafka, at its defaults and with syncs"),
     ]
 
     init() {}
@@ -39,9 +52,13 @@ struct KeyedOptions: Equatable {
         nodeCount = command.integerIfGiven("nodes")
         pace = command.textIfGiven("pace").flatMap(Pace.init)
         baselineServer = command.textIfGiven("baseline-server")
+        kafka = command.textIfGiven("kafka").map { KafkaInstallation(path: $0) }
+        volume = command.text("disk") == "cloud" ? .cloud : nil
+        laneCount = command.integerIfGiven("lanes")
         isSmoke = command.flag("smoke")
         // The defaults of these options are for the other benchmarks.
         if command.has("partitions") { partitionCount = command.integer("partitions") }
+        if command.has("consumers") { consumerCount = command.integer("consumers") }
         if command.has("rate") { rate = command.integer("rate") }
         if command.has("batch-bytes") { batchByteCount = Int(command.byteCount("batch-bytes")) }
     }

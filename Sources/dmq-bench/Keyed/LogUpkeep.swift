@@ -8,12 +8,14 @@ enum LogUpkeep {
     ///
     /// Segments roll by age, with a jitter as large as that age. Keys fill all partitions equally fast, so
     /// a size limit would roll them all at once, and never in a short run with many partitions.
-    static func settings(partitionCount: Int, runNanoseconds: UInt64) -> [String] {
+    static func settings(partitionCount: Int, runNanoseconds: UInt64, hasConsumers: Bool) -> [String] {
         let run = max(rollsPerRun, runNanoseconds / 1_000_000)
         // A limit below the length of a run would make each partition roll several times.
         let age = max(UInt64(partitionCount), rollsPerRun) * run / rollsPerRun
         return [
-            "log.roll.ms=\(age)", "log.roll.jitter.ms=\(age)", "log.retention.bytes=1",
+            "log.roll.ms=\(age)", "log.roll.jitter.ms=\(age)",
+            // Consumers must get the end of a segment before it is deleted.
+            hasConsumers ? "log.retention.ms=\(max(run / 5, 10_000))" : "log.retention.bytes=1",
             "log.retention.check.interval.ms=\(run / 5)", "log.segment.delete.delay.ms=\(run / 10)",
             "log.flush.offset.checkpoint.interval.ms=\(run)",
         ]

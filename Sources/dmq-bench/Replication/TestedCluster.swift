@@ -4,7 +4,7 @@ import LogStorage
 import RecordFormat
 import SystemIO
 
-/// Nodes of dmq in processes of their own, on ports of their own at 127.0.0.1: a cluster whose nodes all
+/// Nodes of dmq or Kafka in processes of their own, on free ports at 127.0.0.1: a cluster whose nodes all
 /// vote, or a single node. Processes and files are gone with this object.
 final class TestedCluster {
     private struct Node {
@@ -16,6 +16,7 @@ final class TestedCluster {
         var connection: BlockingConnection?
     }
 
+    let isKafka: Bool
     private var nodes: [Node]
     private let path: String
     private let directory: WorkDirectory
@@ -27,13 +28,24 @@ final class TestedCluster {
 
     /// Returns once every node knows all others.
     /// - Parameter name: of a new directory for the files of all nodes.
-    init(nodeCount: Int, _ options: BrokerOptions, _ directory: WorkDirectory, named name: String) throws {
+    init(
+        nodeCount: Int, _ options: BrokerOptions, _ directory: WorkDirectory, named name: String,
+        kafka: KafkaInstallation? = nil
+    ) throws {
+        isKafka = kafka != nil
         let path = try directory.makeDirectory(name)
         self.path = path
         self.directory = directory
-        let ports = try Self.freePorts(nodeCount)
+        let free = try Self.freePorts(2 * nodeCount)
+        let ports = free.prefix(nodeCount)
         let voters = ports.enumerated().map { "\($0 + 1)@127.0.0.1:\($1)" }.joined(separator: ",")
-        nodes = ports.enumerated().map { index, port in
+        nodes = try ports.enumerated().map { index, port in
+            if let kafka {
+                let command = try kafka.prepare(
+                    node: index, port: port, controllerPorts: free.suffix(nodeCount),
+                    dataPath: Self.dataPath(of: index, in: path), options, directory)
+                return Node(port: port, command: command)
+            }
             let settings =
                 ["dmq.log.level=error", "dmq.ack.durability=\(options.durability.rawValue)"]
                 + (nodeCount == 1 ? [] : ["node.id=\(index + 1)", "controller.quorum.voters=\(voters)"])
@@ -80,7 +92,7 @@ final class TestedCluster {
     /// Starts nodes, and returns once every node of the cluster knows all others.
     func start(_ some: [Int]) throws {
         for node in some { nodes[node].child = try TestedServer.start(nodes[node].command) }
-        for node in some {
+        for node in some where !isKafka {
             guard let child = nodes[node].child, dmq_child_port(child) == nodes[node].port else {
                 throw BenchmarkError.broker("\(nodes[node].command[0]) did not start")
             }

@@ -16,8 +16,6 @@ final class ClusterSimulation {
     let bug: PlantedBug?
     /// Changes a node after each of its turns, to plant a bug that is not in messages.
     var plantInNode: (SimulatedNode) -> Void = { _ in }
-    /// Changes a log that is about to move to another lane, to plant a bug.
-    var plantInLaneMove: (PartitionLog) -> Void = { _ in }
     /// Settings of a node, by its ID. The balancer is off unless a test checks it: see `BalancedCluster`.
     var ownSettings: (Int32) -> [String: String] = { _ in ["dmq.balancer.enable": "false"] }
     /// Whether no more replicas are about to move.
@@ -76,7 +74,10 @@ final class ClusterSimulation {
     private static let settleMilliseconds: UInt64 = 30_000
 
     /// - Parameter faults: what goes wrong; nil: the seed decides.
-    init(seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil, serverCount: Int32? = nil)
+    init(
+        seed: UInt64, faults: [ClusterFault]? = nil, bug: PlantedBug? = nil, serverCount: Int32? = nil,
+        laneCount: Int? = nil
+    )
         throws
     {
         self.seed = seed
@@ -86,7 +87,7 @@ final class ClusterSimulation {
         let hasSeveral = random.chance(1, in: faults == nil ? 3 : 4) || faults?.contains(.moveLane) == true
         // With three, a partition can move between two lanes that both get their metadata from the first.
         let hasThree = seed % 2 == 0 && faults?.contains(.moveLane) != false
-        let laneCount = hasSeveral ? hasThree ? 3 : 2 : 1
+        let laneCount = laneCount ?? (hasSeveral ? hasThree ? 3 : 2 : 1)
         for id in 1...(serverCount ?? (random.chance(1, in: 3) ? 4 : 3)) as ClosedRange<Int32> {
             servers.append(SimulatedServer(id, clock, laneCount: laneCount, &random))
         }

@@ -1,8 +1,6 @@
 import SimulationSeeds
 import Testing
 
-@testable import LogStorage
-
 @Suite("Moves between lanes in whole nodes")
 struct LaneMoveSimulationTests {
     private func run(_ seed: UInt64, _ faults: [ClusterFault]) throws -> [String] {
@@ -39,20 +37,5 @@ struct LaneMoveSimulationTests {
         ])
     func mixed(_ faults: [ClusterFault]) throws {
         for seed in Seeds.range(1, cost: 10) { _ = try run(seed, faults + [.moveLane]) }
-    }
-
-    @Test("a log that moves without leaving the journal of its lane is found")
-    func skipsJournal() throws {
-        let faults: [ClusterFault] = [.moveLane, .losePower]
-        for seed in 1...10 as ClosedRange<UInt64> {
-            let simulation = try ClusterSimulation(seed: seed, faults: faults)
-            // The log then finds nothing to sync or revoke.
-            simulation.plantInLaneMove = { if $0.commit.isIdle { $0.commit.journaled?.forgetEntries() } }
-            guard let failure = simulation.run(faultMilliseconds: 2000) else { continue }
-            #expect(failure.contains("two journals"), "seed \(seed)")
-            _ = try run(seed, faults)
-            return
-        }
-        Issue.record("the skipped step was not found")
     }
 }

@@ -11,6 +11,8 @@ final class SimulatedNetwork {
     /// Some connection has lost an end since the last look.
     private var hasClosed = false
     var cuts = CutLinks()
+    /// The most nanoseconds that are added to a packet that is not late.
+    var longestDelay: UInt64 = 800_000
     private var nextPort: UInt16 = 10_000
     /// Changes the bytes that a process sends on a connection that it has opened. For planted bugs.
     var tamper: ((SimulatedConnection, [UInt8]) -> [UInt8])?
@@ -73,7 +75,7 @@ final class SimulatedNetwork {
         let isLate = simulation.planner.has(.delay) && simulation.random.chance(1, in: 60)
         // Now and then the kernels have to send again, several times.
         let longest: UInt64 = simulation.random.chance(1, in: 10) ? 700_000_000 : 60_000_000
-        return simulation.random.next() % (isLate ? longest : 800_000) + 20_000
+        return simulation.random.next() % (isLate ? longest : longestDelay) + 20_000
     }
 
     /// Takes what processes have sent.

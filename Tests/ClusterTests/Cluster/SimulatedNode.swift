@@ -49,7 +49,6 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
         let paths = simulation.planner.directoryPaths
         let configuration = try BrokerConfiguration(values, directoryPaths: paths, coreCount: 1)
         let fileSystem = server.disk.mount()
-        if let problem = server.checkJournals(fileSystem) { simulation.fail(problem) }
         process = try LaneProcess(
             server.id, server.address, simulation, clock: clock, laneCount: server.laneCount)
         let queues = process.lanes.map { _ in
@@ -65,7 +64,9 @@ final class SimulatedNode: CheckedBroker, @unchecked Sendable {
             lanes: process.lanes, fileSystem: fileSystem, makeAppendQueue: { queues[$0.index] },
             workers: workers, diskThreads: threads.forMonitors, copier: Self.copier(process, clock: clock),
             resolver: simulation.resolver,
-            runJobs: { jobs in for job in jobs { job() } }, journalOptions: simulation.journalOptions(),
+            runJobs: { jobs in for job in jobs { job() } },
+            journals: Journals(
+                options: simulation.journalOptions(), makeRunner: SimulatedJobRunner.maker(queues[0])),
             coldReader: SimulatedMemoryPressure.reader(process),
             remoteStorage: simulation.tiering?.storage(of: process, values, logger))
         assembly = try NodeAssembly(

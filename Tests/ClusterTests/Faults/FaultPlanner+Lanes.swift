@@ -24,11 +24,6 @@ extension FaultPlanner {
             let target = Int(simulation.random.next() % UInt64(server.laneCount))
             let caller = node.lanes.all[Int(simulation.random.next() % UInt64(server.laneCount))]
             node.process.run { [simulation] in
-                if let log = node.log(of: partition), node.lanes.owner(of: partition).index != target,
-                    !InternalTopics.contains(partition.topic)
-                {
-                    simulation.plantInLaneMove(log)
-                }
                 caller.perform { $0.moveToLane(partition, target) }
             }
         }

@@ -64,7 +64,7 @@ final class SimulatedBroker: CheckedBroker {
         lane = LogLane(
             queue: queue, timeSource: simulation.clock,
             appendMethod: simulation.usesQueuedAppends ? .queued : .direct,
-            journalOptions: .small(seed: next))
+            journals: Journals(options: .small(seed: next), makeRunner: SimulatedJobRunner.maker(queue)))
         logs = LogManager(store: store, lane: lane)
         let settings = LogConfiguration.simulated
         let recovered = store.recoverLogs(

@@ -13,18 +13,51 @@ enum PlantedJournalBug: CaseIterable {
     case earlyReuse
     /// Revocations name no log, so a replay writes over a truncation.
     case replayOverTruncation
+    /// A frame says that the frames in flight before it are durable.
+    case hiddenOverlap
+
+    var symptom: String {
+        switch self {
+        case .earlyAcknowledgement, .earlyReuse: "acknowledged record is lost"
+        case .replayOverTruncation: "record has returned"
+        case .hiddenOverlap: "damage"
+        }
+    }
+
+    /// Changes a frame on its way to the disk.
+    func plant(in frame: JournalFrame, _ fileSystem: any FileSystem) throws {
+        switch self {
+        case .earlyAcknowledgement:
+            guard let file = frame.file else { return }
+            let directory = LogDirectory(path: LogLayout.parent(of: file.path), fileSystem: fileSystem)
+            frame.file = JournalFile(
+                try fileSystem.open(file.path, .readWrite), salt: file.salt,
+                try fileSystem.openDirectory(directory.path), directory)
+        case .replayOverTruncation: Self.misdirectRevocations(in: frame.buffer, end: frame.byteCount)
+        case .hiddenOverlap: frame.numbers.durableSequence = frame.numbers.sequence - 1
+        case .earlyReuse: break
+        }
+    }
+
+    /// Gives each revocation of a frame another partition. JournalFormat.swift has the positions.
+    private static func misdirectRevocations(in frame: IOBuffer, end: Int) {
+        var entry = JournalFormat.frameHeaderByteCount
+        while entry < end {
+            if frame.byte(at: entry) == JournalEntry.Kind.revocation.rawValue {
+                frame.storeBigEndian(999, at: entry + 1)
+            }
+            let rest = Int(frame.byte(at: entry + 45)) + Int(frame.bigEndianUInt32(at: entry + 41))
+            entry += JournalFormat.entryHeaderByteCount + rest
+        }
+    }
 }
 
-/// Plants a bug from outside the journal, by changing its requests on their way to the disk.
+/// Plants `earlyReuse`: skips the syncs of a checkpoint.
 final class BuggyAppendQueue: AppendQueue {
     let name = "buggy"
     private let queue: SimulatedAppendQueue
-    private let bug: PlantedJournalBug
 
-    init(_ queue: SimulatedAppendQueue, _ bug: PlantedJournalBug) {
-        self.queue = queue
-        self.bug = bug
-    }
+    init(_ queue: SimulatedAppendQueue) { self.queue = queue }
 
     var pendingCount: Int { queue.pendingCount }
 
@@ -32,16 +65,11 @@ final class BuggyAppendQueue: AppendQueue {
         _ slices: [BufferSlice], to file: any File, at position: Int64, thenSync: Bool,
         _ token: CompletionToken, _ handler: any AppendCompletionHandler
     ) {
-        var handler = handler
-        if handler is JournalFile, token.rawValue == JournalFile.Event.frameWritten.rawValue {
-            if bug == .earlyAcknowledgement { handler = EarlySync(handler) }
-            if bug == .replayOverTruncation { Self.misdirectRevocations(in: slices[0].buffer) }
-        }
         queue.write(slices, to: file, at: position, thenSync: thenSync, token, handler)
     }
 
     func sync(_ file: any File, _ token: CompletionToken, _ handler: any AppendCompletionHandler) {
-        guard bug == .earlyReuse, let commit = handler as? GroupCommit,
+        guard let commit = handler as? GroupCommit,
             commit.journaled?.isCheckpointed == false, !commit.hasUnsyncedFiles,
             commit.syncedEndOffset == commit.writtenEndOffset
         else { return queue.sync(file, token, handler) }
@@ -56,23 +84,6 @@ final class BuggyAppendQueue: AppendQueue {
     func submit() { queue.submit() }
 
     func poll(waitNanoseconds: UInt64?) -> Int { queue.poll(waitNanoseconds: waitNanoseconds) }
-
-    /// Gives each revocation of a sealed frame another partition. JournalFormat.swift has the positions.
-    private static func misdirectRevocations(in frame: IOBuffer) {
-        func byte(at position: Int) -> UInt8 { UInt8(frame.bigEndianUInt32(at: position - 3) & 0xFF) }
-        func store(_ value: UInt32, at position: Int) {
-            var bytes = frame.mutableBytes(position..<position + 4)
-            bytes.storeBytes(of: value.bigEndian, toByteOffset: 0, as: UInt32.self)
-        }
-        let end = Int(frame.bigEndianUInt32(at: 32))
-        var entry = JournalFormat.frameHeaderByteCount
-        while entry < end {
-            if byte(at: entry) == JournalEntry.Kind.revocation.rawValue { store(999, at: entry + 1) }
-            let rest = Int(byte(at: entry + 45)) + Int(frame.bigEndianUInt32(at: entry + 41))
-            entry += JournalFormat.entryHeaderByteCount + rest
-        }
-        store(CRC32C.checksum(frame.bytes(JournalFormat.checkedStart..<end)), at: 4)
-    }
 
     /// Reports a completed write as a completed sync.
     private final class EarlySync: AppendCompletionHandler {

@@ -1,0 +1,172 @@
+internal import Base
+internal import RecordFormat
+internal import Synchronization
+internal import SystemIO
+
+/// One lane's side of a `Journal`: tells its logs when their entries are durable, and syncs their segments for
+/// checkpoints. Only that lane uses it.
+final class LaneJournal {
+    private struct Waiter {
+        let log: JournaledLog
+        let endOffset: Offset
+        let sequence: UInt64
+    }
+
+    let shared: Journal
+    let member: JournalMember
+    /// Whether this lane reports the journal's figures, so that sums over all lanes count them once.
+    let isReporter: Bool
+    let watchers = JournalWatchers()
+    /// Whether all staged entries allow a delay; see `AppendOptions.mayDelaySync`.
+    var mayDelay = true
+    private(set) var progress: Journal.Progress
+
+    private unowned let lane: LogLane
+    /// The frame of the newest entry, until the lane has asked for its write.
+    private var heldSequence: UInt64?
+    /// The entries that are staged or being written, oldest first.
+    private var waiters = Backlog<Waiter>()
+    /// The logs whose revocations are not durable yet.
+    private var revoking: [JournaledLog] = []
+    /// This lane's part of the checkpoint's current group.
+    private var syncing: [JournaledLog] = []
+    private var isClosed = false
+
+    init(_ shared: Journal, on lane: LogLane) {
+        self.shared = shared
+        self.lane = lane
+        member = JournalMember(wake: lane.wake)
+        isReporter = shared.add(member)
+        progress = shared.progress(for: member).progress
+    }
+
+    var directory: LogDirectory { shared.directory }
+    var nextSequence: UInt64 { shared.nextSequence.load(ordering: .relaxed) }
+
+    /// Whether entries wait for `write`.
+    var isReady: Bool { heldSequence != nil }
+
+    func isRetired(_ sequence: UInt64) -> Bool { sequence < progress.firstLiveSequence }
+
+    // MARK: Appends
+
+    /// Adds an entry to the next frame. `JournaledLog.noteWritten` follows when it is durable.
+    /// - Returns: the frame's sequence; nil if there is no room.
+    func stage(
+        _ batches: [BufferSlice], _ extent: SegmentExtent, _ kind: JournalEntry.Kind, of log: JournaledLog,
+        mayDelay mayDelayEntry: Bool
+    ) -> UInt64? {
+        guard let sequence = shared.stage(batches, extent, kind, of: log) else { return nil }
+        waiters.append(Waiter(log: log, endOffset: extent.endOffset, sequence: sequence))
+        mayDelay = mayDelay && mayDelayEntry
+        heldSequence = sequence
+        return sequence
+    }
+
+    /// Asks for the write of the staged entries.
+    func write() {
+        guard let sequence = heldSequence.take() else { return }
+        mayDelay = true
+        shared.release(sequence)
+    }
+
+    /// Acts on what has happened in the journal.
+    /// - Returns: whether anything has.
+    func takeNews() -> Bool {
+        guard member.takeNews() else { return false }
+        let news = shared.progress(for: member)
+        progress = news.progress
+        if !news.logsToSync.isEmpty {
+            for log in news.logsToSync { log.beginCheckpoint() }
+            syncing += news.logsToSync
+        }
+        if !revoking.isEmpty { finishRevocations() }
+        notifyWaiters()
+        advance()
+        return true
+    }
+
+    /// One at a time, and when all else is up to date: an observer may append, or wait for this journal.
+    private func notifyWaiters() {
+        while let waiter = waiters.first, waiter.sequence <= progress.durableSequence {
+            _ = waiters.removeFirst()
+            waiter.log.noteWritten(waiter.endOffset, in: waiter.sequence)
+        }
+    }
+
+    // MARK: Revocations
+
+    /// Voids the entries of a log.
+    func revoke(_ log: JournaledLog) {
+        revoking.append(log)
+        log.revocationSequence = shared.revoke(log)
+        advance()
+    }
+
+    /// Whether a replay could still touch a new log of `partition`.
+    func isRevoking(_ partition: TopicPartition) -> Bool { revoking.contains { $0.partition == partition } }
+
+    private func finishRevocations() {
+        revoking.removeAll { log in
+            // A staged revocation must be awaited even if it is not needed any more: it would void the
+            // entries that the log stages next.
+            let isDone = log.revocationSequence.map { $0 <= progress.durableSequence } ?? !log.hasLiveEntries
+            if isDone { log.forgetEntries() }
+            return isDone
+        }
+    }
+
+    // MARK: Checkpoints
+
+    /// Continues the syncs of a checkpoint, and the operations that watch the journal.
+    func advance() {
+        if let failure = directory.failure {
+            while let waiter = waiters.removeFirst() { waiter.log.commit?.noteJournalFailure(failure) }
+            return watchers.check(hasFailed: true)
+        }
+        if !syncing.isEmpty {
+            for log in syncing where !log.isCheckpointed { log.syncSegment() }
+            if syncing.allSatisfy(\.isCheckpointed) { shared.noteSynced(exchange(&syncing, with: []).count) }
+        }
+        watchers.check(hasFailed: false)
+    }
+
+    // MARK: Waiting
+
+    /// Calls `then` once `isDone` returns true or the journal has failed. Does not block.
+    func watch(until isDone: @escaping () -> Bool, then: @escaping () -> Void) {
+        watchers.add(isDone, then)
+        advance()
+    }
+
+    /// Blocks until `isDone` returns true, having frames written meanwhile.
+    /// - Throws: if the directory fails, or a full disk keeps the journal from going on.
+    func wait(until isDone: () -> Bool) throws(IOError) {
+        // The caller may be an observer, ahead of other logs in the same frame.
+        notifyWaiters()
+        if progress.state == .removing { shared.retry() }
+        while !isDone() {
+            write()
+            let mayGoOn = !shared.isStuck && shared.runner.waitBriefly()
+            let isSyncing = lane.queue.pendingCount > 0
+            if isSyncing { lane.queue.poll(waitNanoseconds: mayGoOn ? 0 : nil) }
+            // Another lane may be waiting for this one's part in another directory.
+            let hasNews = lane.takeJournalNews()
+            advance()
+            if let failure = directory.failure { throw failure }
+            if mayGoOn || isSyncing || hasNews || lane.queue.pendingCount > 0 || isDone() { continue }
+            throw IOError(.write, directory.path, .noSpace)
+        }
+    }
+
+    /// Ends the lane's part, after its logs were closed. The last lane removes the file, durably.
+    /// - Parameter isSynced: whether the segments of those logs have all entries.
+    func close(isSynced: Bool) throws(IOError) {
+        if exchange(&isClosed, with: true) { return }
+        let takenCount = exchange(&syncing, with: []).count
+        guard shared.remove(member, isSynced: isSynced, takenCount: takenCount) else { return }
+        defer { shared.runner.stop(waits: directory.failure == nil) }
+        _ = takeNews()
+        if directory.failure == nil { try wait { progress.state == .absent } }
+    }
+}

@@ -1,0 +1,32 @@
+/// Work that waits for a disk.
+public protocol DiskJob: AnyObject, Sendable {
+    /// Does the work, and keeps its outcome for `DiskJobSource.finish`.
+    func perform()
+}
+
+/// Decides which jobs run, and when. A job is made only when a thread is ready for it, so it can take in all
+/// that has arrived until then. Any thread may call.
+public protocol DiskJobSource: AnyObject, Sendable {
+    /// The next job that is due. Calls `DiskJobRunner.schedule` if there are further ones.
+    func takeJob() -> (any DiskJob)?
+
+    /// The job was performed. The caller must call `takeJob` next.
+    func finish(_ job: any DiskJob)
+}
+
+/// Runs the jobs of one source side by side: on threads in a process, as events in a simulation.
+public protocol DiskJobRunner: AnyObject, Sendable {
+    /// Nanoseconds of the runner's monotonic clock.
+    var now: UInt64 { get }
+
+    /// Asks for a call of `takeJob` no later than `time`. An earlier call fulfils the request.
+    func schedule(_ source: any DiskJobSource, at time: UInt64)
+
+    /// Blocks the calling thread for a moment, while jobs go on.
+    /// - Returns: false if nothing can happen meanwhile.
+    func waitBriefly() -> Bool
+
+    /// Gives the threads up. A later `schedule` starts new ones.
+    /// - Parameter waits: whether to wait for running jobs, which a failed disk may never end.
+    func stop(waits: Bool)
+}

@@ -1,0 +1,76 @@
+import Base
+import CBaseline
+import SystemIO
+import WebClient
+
+/// What a run has asked of the disk.
+struct DiskWork {
+    /// Of the device, for all processes; nil if the kernel does not list it.
+    var device: (requests: UInt64, flushes: UInt64, bytes: UInt64)?
+    /// Of the first node; nil if it has no journal.
+    var journal: (frames: Double, laps: Double)?
+
+    /// Adds the disk's work during `body` to its sample.
+    static func counted(of cluster: TestedCluster, _ body: () throws -> Sample) throws -> Sample {
+        let counters = PosixFileSystem().diskCounters(at: cluster.dataPath(of: 0))
+        let (journalBefore, before) = (journalMetrics(of: cluster), counters().writes)
+        var sample = try body()
+        if let before, let after = counters().writes {
+            sample.diskWork.device = (
+                after.requestCount - before.requestCount, after.flushCount - before.flushCount,
+                after.byteCount - before.byteCount
+            )
+        }
+        let after = journalMetrics(of: cluster)
+        func growth(_ name: Substring) -> Double { after[name, default: 0] - journalBefore[name, default: 0] }
+        if let size = after["dmq_journal_bytes"], size > 0 {
+            let written = growth("dmq_journal_written_bytes_total")
+            sample.diskWork.journal = (growth("dmq_journal_writes_total"), written / size)
+        }
+        return sample
+    }
+
+    private static func journalMetrics(of cluster: TestedCluster) -> [Substring: Double] {
+        var request = WebRequest(url: "http://127.0.0.1:\(cluster.port(of: 0))/metrics")
+        (request.headers, request.usesProxy) = ([], false)
+        guard !cluster.isKafka, let body = try? request.send().body else { return [:] }
+        var values: [Substring: Double] = [:]
+        for line in String(decoding: body, as: UTF8.self).split(separator: "\n")
+        where line.hasPrefix("dmq_journal_") {
+            values[line.prefix { $0 != "{" }] = line.split(separator: " ").last.flatMap { Double($0) }
+        }
+        return values
+    }
+
+    /// The median nanoseconds of the cheapest durable write: one block that was written before.
+    static func syncTime(in directory: WorkDirectory) throws -> UInt64 {
+        let path = try directory.makeDirectory("probe")
+        defer { try? directory.remove(path) }
+        let file = try directory.fileSystem.open("\(path)/file", .createSynced)
+        let block = BufferSlice(IOBuffer(byteCount: IOBuffer.alignedByteCount), 0..<4096)
+        var times = LatencyHistogram()
+        for _ in 0..<51 {
+            let start = dmq_nanoseconds()
+            try file.write([block], at: 0)
+            times.record(dmq_nanoseconds() - start)
+        }
+        return times.percentile(50)
+    }
+
+    static let metrics = [
+        perRecord("write requests") { $0.device?.requests }, perRecord("flushes") { $0.device?.flushes },
+        perRecord("written bytes") { $0.device?.bytes },
+        Metric("frames of a journal", "1/s") { sample in
+            sample.diskWork.journal.map { $0.frames * 1e9 / Double(max(sample.wallNanoseconds, 1)) }
+        },
+        Metric("laps of a journal", "") { $0.diskWork.journal?.laps },
+    ]
+
+    private static func perRecord(_ name: String, _ count: @escaping @Sendable (DiskWork) -> UInt64?)
+        -> Metric
+    {
+        Metric(name, "per record") { sample in
+            count(sample.diskWork).map { Double($0) / Double(max(sample.recordCount, 1)) }
+        }
+    }
+}
