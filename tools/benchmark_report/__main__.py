@@ -24,8 +24,11 @@ def main() -> None:
     parser.add_argument(
         "--continue", dest="continues", action="store_true", help=f"run only what {_RESULTS} lacks"
     )
+    parser.add_argument("--kafka", type=Path, help="an unpacked release of Kafka, to run beside dmq")
     arguments = parser.parse_args()
-    measured = Measurements(arguments.program, arguments.directory, _RESULTS, continues=arguments.continues)
+    measured = Measurements(
+        arguments.program, arguments.directory, _RESULTS, continues=arguments.continues, kafka=arguments.kafka
+    )
     # No page changes before all benchmarks have run, so that it never mixes two runs.
     contents = {name: block(measured) for name, block in BLOCKS.items()}
     texts = {page: fill_blocks(page.read_text(encoding="utf-8"), contents.__getitem__) for page in _PAGES}

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable
+from typing import Any
 
 from .measurements import Comparison, Figure, Measurements
 from .pages import number, table
@@ -9,7 +10,8 @@ from .pages import number, table
 _BULK = "--total-bytes 512MiB --repeat 3 --touch-bytes 3GiB"
 _SHORT = "--duration 2s --repeat 3 --touch-bytes 0"
 KEYED_AT_RATE = "broker keyed --pace rate --repeat 1 --touch-bytes 3GiB"
-KEYED_UNLIMITED = "broker keyed --pace unlimited --repeat 1"
+KEYED_UNLIMITED = "broker keyed --pace unlimited --duration 10s --repeat 1"
+_HUNDRED = "broker keyed --partitions 100 --repeat 1 --touch-bytes 0"
 _SYNCED = f"broker produce --durability synced --in-flight 64 {_BULK}"
 _REPLICATED = f"broker replication-cost --durability synced --in-flight 64 {_BULK}"
 _START = f"broker start {_SHORT}"
@@ -56,6 +58,60 @@ def _keyed_at_rate(measured: Measurements) -> str:
         for run in measured.comparisons(KEYED_AT_RATE)
     ]
     return table([*header, "worst second", "C journal, p50"], rows, text_columns=0)
+
+
+def _keyed_disk(measured: Measurements) -> str:
+    metrics = [(name, "per record") for name in ("write requests", "flushes", "written bytes")]
+    rows = [
+        _counts(run, "nodes", "partitions")
+        # The kernel has no counters for the devices of some file systems.
+        + [number(run.figure(*metric).value if run.has(metric[0]) else None) for metric in metrics]
+        for run in measured.comparisons(KEYED_AT_RATE)
+    ]
+    return table(["nodes", "partitions", *(name for name, _ in metrics)], rows, text_columns=0)
+
+
+def _keyed_cloud(measured: Measurements) -> str:
+    load = f"{_HUNDRED} --nodes 3 --rate 2000 --duration 10s --disk cloud --consumers 1"
+    metrics = [
+        P50,
+        ("added to p50", "sync times"),
+        _P99,
+        ("end to end p50", "ms"),
+        ("frames of a journal", "1/s"),
+    ]
+    rows = [
+        [
+            lanes,
+            *(number(measured.comparison(f"{load} --lanes {lanes}").figure(*one).value) for one in metrics),
+        ]
+        for lanes in ("2", "8")
+    ]
+    return table(["lanes", *(", ".join(metric) for metric in metrics)], rows, text_columns=0)
+
+
+def _kafka(measured: Measurements) -> str:
+    loads = [
+        ("three nodes, 5,000 records/s", "--nodes 3 --pace rate --duration 20s", [P50, _P99, _CPU, _MEMORY]),
+        ("one node, no rate limit", "--nodes 1 --pace unlimited --duration 10s", [THROUGHPUT, _CPU, _MEMORY]),
+    ]
+    rows = []
+    for load, options, metrics in loads:
+        run = measured.beside_kafka(f"{_HUNDRED} {options}")
+        for index, metric in enumerate(metrics):
+            figure = run.figure(*metric)
+            others = figure.references
+            values = [figure.value, others.get("Kafka, synced"), figure.baseline, others.get("Kafka")]
+            rows.append([load if index == 0 else "", ", ".join(metric), *map(number, values)])
+    header = [
+        "load",
+        "figure",
+        "dmq, synced (default)",
+        "Kafka, synced",
+        "dmq, page cache",
+        "Kafka, page cache (default)",
+    ]
+    return f"{table(header, rows, text_columns=2)}\n\nKafka's version: {measured.kafka_version}."
 
 
 def _keyed_unlimited(measured: Measurements) -> str:
@@ -121,11 +177,56 @@ def _planner(measured: Measurements) -> str:
     return table(["situation", "moves", "time, ms"], rows)
 
 
-def _tls(measured: Measurements) -> str:
-    runs = [run for run in measured.objects("tls --duration 2s") if "MB/s" in run]
-    cost = "s/GB of the broker's CPU time"
-    rows = [[run["benchmark"], number(run["MB/s"]), number(run.get(cost))] for run in runs]
-    return table(["load", "MB/s", "CPU, s/GB"], rows)
+def _listed(runs: Iterable[dict[str, Any]], key: str) -> str:
+    """A table for commands that print a name under `key`, and figures under their own names."""
+    rows = [
+        [run[key] if index == 0 else "", name, number(run[name])]
+        for run in runs
+        for index, name in enumerate(name for name in run if name != key)
+    ]
+    return table(["load", "figure", "value"], rows, text_columns=2)
+
+
+def _queues(measured: Measurements) -> str:
+    members = measured.objects("queue --scenario members")
+    runs = [
+        *measured.objects("queue"),
+        members[0],
+        members[-1],
+        *measured.objects("queue --scenario delayed"),
+    ]
+    return _listed(runs, "what")
+
+
+def _scrub(measured: Measurements) -> str:
+    cost, latency, repair = measured.comparisons(f"broker scrub --total-bytes 512MiB {_SHORT}")
+    loads = [
+        ("a scrub at full speed, beside a backfill", cost, [THROUGHPUT, _CPU]),
+        ("a producer during a scheduled scrub, and without", latency, [P50, _P99]),
+        ("copied to repair a flipped bit, and the segment", repair, [("bytes", "KiB")]),
+    ]
+    return _beside("dmq", "baseline", loads)
+
+
+def _tiering(measured: Measurements) -> str:
+    upload, backfill, producer, replica, start = measured.comparisons(
+        "broker tiering --total-bytes 512MiB --duration 4s --repeat 1 --touch-bytes 0"
+    )
+    loads = [
+        ("upload, beside plain writes", upload, [THROUGHPUT, _CPU]),
+        ("backfill, beside plain reads", backfill, [THROUGHPUT, _CPU, ("first record", "ms")]),
+        ("a producer with that backfill, and without", producer, [P50, _P99]),
+        ("a new replica, beside one of only the tail", replica, [("time", "ms")]),
+        ("a start with 100,000 segments, and with one", start, [_START_TIME, _MEMORY]),
+    ]
+    return _beside("dmq", "baseline", loads)
+
+
+def _mirrors(measured: Measurements) -> str:
+    runs = measured.objects("broker mirror --durability synced --duration 4s")
+    return table(
+        ["figure", "value"], [[f"{run['metric']}, {run['unit']}", number(run["value"])] for run in runs]
+    )
 
 
 def _storage(measured: Measurements) -> str:
@@ -167,10 +268,11 @@ def _headline(measured: Measurements) -> str:
         [f"{int(run.settings['rate']):,} keyed records/s, 5 ms linger", *_counts(run, "nodes", "partitions")]
         + [f"p50 {value(run, P50)}, p99 {value(run, _P99)}"]
         for run in measured.comparisons(KEYED_AT_RATE)
-        if run.settings["partitions"] != "6"
+        if run.settings["partitions"] == "1000"
     ]
     start = measured.comparison(_START)
     return (
+        f"{_kafka(measured)} Further loads, with dmq's defaults:\n\n"
         f"{table(['load', 'replicas', 'partitions', 'result'], rows, text_columns=4)}\n\n"
         f"An empty broker starts in {value(start, _START_TIME)} and uses {value(start, _MEMORY)} of memory.\n"
         f"Brokers and load share one disk and {measured.machine}."
@@ -180,13 +282,20 @@ def _headline(measured: Measurements) -> str:
 BLOCKS: dict[str, Callable[[Measurements], str]] = {
     "machine": lambda measured: f"Machine: {measured.machine}.",
     "keyed-at-rate": _keyed_at_rate,
+    "keyed-disk": _keyed_disk,
+    "keyed-cloud": _keyed_cloud,
+    "kafka": _kafka,
     "keyed-unlimited": _keyed_unlimited,
     "backfill": _backfill,
     "broker": _broker,
     "replication": _replication,
     "partitions": _partitions,
     "planner": _planner,
-    "tls": _tls,
+    "tls": lambda measured: _listed(measured.objects("tls --duration 3s"), "benchmark"),
+    "scrub": _scrub,
+    "queues": _queues,
+    "tiering": _tiering,
+    "mirrors": _mirrors,
     "storage": _storage,
     "requests": _requests,
     "headline": _headline,

@@ -34,6 +34,9 @@ class Comparison:
         self.settings: dict[str, str] = fields["settings"]
         self._figures: list[dict[str, Any]] = fields["figures"]
 
+    def has(self, name: str) -> bool:
+        return any(found["name"] == name for found in self._figures)
+
     def figure(self, name: str, unit: str) -> Figure:
         """Converts microseconds if `unit` is "ms". Any other difference of units is an error."""
         for found in self._figures:
@@ -52,7 +55,11 @@ class Comparison:
 class Measurements:
     """The output of each command of one run. It is saved after each, so that the run can be continued."""
 
-    def __init__(self, program: Path, directory: Path, file: Path, *, continues: bool) -> None:
+    def __init__(
+        self, program: Path, directory: Path, file: Path, *, continues: bool, kafka: Path | None = None
+    ) -> None:
+        self._kafka = kafka
+        self.kafka_version = _kafka_version(kafka) if kafka else "none was given"
         self._program = program
         self._directory = directory
         self._file = file
@@ -62,6 +69,8 @@ class Measurements:
             saved = json.loads(file.read_text(encoding="utf-8"))
             if saved["machine"] != self.machine:
                 raise ReportError(f"{file} is from another machine: {saved['machine']}")
+            if saved.get("kafka") != self.kafka_version:
+                raise ReportError(f"{file} is from a run with another --kafka")
             self._outputs = saved["outputs"]
 
     def text(self, command: str, *options: str) -> str:
@@ -75,12 +84,12 @@ class Measurements:
             if finished.returncode != 0:
                 raise ReportError(f"dmq-bench {command} has failed; --continue runs it again")
             self._outputs[command] = finished.stdout
-            saved = {"machine": self.machine, "outputs": self._outputs}
+            saved = {"machine": self.machine, "kafka": self.kafka_version, "outputs": self._outputs}
             self._file.write_text(json.dumps(saved, indent=1), encoding="utf-8")
         return self._outputs[command]
 
-    def objects(self, command: str) -> list[dict[str, Any]]:
-        output = self.text(command, "--json", "--directory", str(self._directory))
+    def objects(self, command: str, *options: str) -> list[dict[str, Any]]:
+        output = self.text(command, "--json", "--directory", str(self._directory), *options)
         return [json.loads(line) for line in output.splitlines()]
 
     def comparisons(self, command: str) -> list[Comparison]:
@@ -89,6 +98,17 @@ class Measurements:
     def comparison(self, command: str) -> Comparison:
         (only,) = self.comparisons(command)
         return only
+
+    def beside_kafka(self, command: str) -> Comparison:
+        (only,) = self.objects(command, *(["--kafka", str(self._kafka)] if self._kafka else []))
+        return Comparison(only)
+
+
+def _kafka_version(folder: Path) -> str:
+    library = next(folder.glob("libs/kafka_2.*[0-9].jar"), None)
+    if library is None:
+        raise ReportError(f"{folder} is no release of Kafka: it lacks libs/kafka_2.*.jar")
+    return library.stem.partition("-")[2]
 
 
 def _describe_machine(directory: Path) -> str:
