@@ -117,8 +117,8 @@ public final class LogDirectory: @unchecked Sendable {
     /// The free space above the reserve at the last measurement.
     var spareByteCount: Int64 { space?.available.subtractingSaturated(reserveByteCount) ?? .max }
 
-    /// Whether free space is near the reserve, so that none should be held in advance. `checkReserve` measures
-    /// often enough to see that before appends are refused.
+    /// Whether free space is near the reserve, so that none should be held in advance. `checkReserve`
+    /// measures often enough to see that before appends are refused.
     var isShortOfSpace: Bool { spareByteCount < reserveByteCount / 2 }
 
     /// Has `handler` called, on any thread, whenever the directory becomes short of space.

@@ -195,9 +195,9 @@ final class ReplicaFetcher {
         }
     }
 
-    /// How long the next poll may wait for syncs. It then reports them and asks for all records that have come
-    /// meanwhile, which spares a request. While a log syncs its segment, further records would have to wait
-    /// anyway. A journal takes them at once, so only a quick one is awaited.
+    /// How long the next poll may wait for syncs. It then reports them and asks for all records that have
+    /// come meanwhile, which spares a request. While a log syncs its segment, further records would have to
+    /// wait anyway. A journal takes them at once, so only a quick one is awaited.
     private var syncWait: Duration? {
         var wait: Duration?
         for replica in noted where isActive(replica) && replica.awaitsSync(nodeID: context.nodeID) {
@@ -450,53 +450,5 @@ final class ReplicaFetcher {
             replica.fetchState.hasRefused = true
             delay(replica, now)
         }
-    }
-}
-
-/// What a fetcher remembers of one partition.
-struct FetchState {
-    /// As the leader's session has it; nil: the session does not have the partition.
-    fileprivate(set) var session: ReplicaFetchPartition?
-    /// What the leader was told last.
-    fileprivate(set) var told: ReplicaFetchPartition?
-    /// It is among the replicas that may have something to tell.
-    fileprivate var isNoted = false
-    /// After an error, nothing is asked before.
-    fileprivate var retryTime: Duration?
-    /// Nothing is asked because of the throttle, not after an error.
-    fileprivate var isThrottled = false
-    /// In a row.
-    fileprivate var failureCount = 0
-    /// What the leader sent could not be appended.
-    fileprivate var hasRefused = false
-
-    /// Whether the replica is not as `last` says.
-    fileprivate func hasChanges(of replica: FollowerReplica, since last: ReplicaFetchPartition?) -> Bool {
-        guard let last else { return true }
-        let log = replica.log
-        return last.fetchOffset != log.logEndOffset || last.currentLeaderEpoch != replica.leaderEpoch
-            || last.lastFetchedEpoch != log.latestLeaderEpoch ?? .none
-            || last.logStartOffset != log.logStartOffset || last.topicID != replica.topicID
-            || replica.isSynced && last.syncedEndOffset != log.syncedEndOffset
-    }
-
-    /// For a poll.
-    fileprivate mutating func ask(_ replica: FollowerReplica) -> ReplicaFetchPartition {
-        let request = replica.request
-        session = request
-        told = request
-        return request
-    }
-
-    /// For an immediate request: wants records only if the poll that waits does not ask for them.
-    fileprivate mutating func tell(_ replica: FollowerReplica) -> ReplicaFetchPartition {
-        var request = replica.request
-        if let session, session.fetchOffset == request.fetchOffset,
-            session.currentLeaderEpoch == request.currentLeaderEpoch, session.topicID == request.topicID
-        {
-            request.wantsRecords = false
-        }
-        told = request
-        return request
     }
 }

@@ -75,9 +75,10 @@ public final class Lane: @unchecked Sendable {
     var sleepers = ContiguousArray<Lane>()
     /// Connections that wait for request memory, in order of arrival.
     private var starving = Backlog<Connection>()
-    /// Accepted connections whose TLS handshakes can go on. A step takes up to milliseconds, so each turn runs
-    /// only one: a thousand clients that connect at once would otherwise hold up requests and heartbeats.
+    /// Accepted connections whose TLS handshakes can go on. A step takes up to milliseconds, so a turn runs
+    /// few: a thousand clients that connect at once would otherwise hold up requests and heartbeats.
     var handshakes = Backlog<Connection>()
+    private static let handshakeStepsPerTurn = 8
     var connections = ConnectionTable()
     var arena: OutboundArena
     /// The list of buffers for the next send system call. It is kept between calls to avoid allocations.
@@ -309,11 +310,19 @@ public final class Lane: @unchecked Sendable {
         seeToSleepers()
         sendAll()
         seeToSleepers()
-        if let connection = handshakes.removeFirst() {
-            connection.runHandshakeStep()
-            lookAgain()
-        }
+        if !handshakes.isEmpty { runHandshakeSteps() }
         counters.turns.add(1)
+    }
+
+    /// Gives handshakes about as much time as the rest of the turn has taken, so neither side starves.
+    private func runHandshakeSteps() {
+        let turnStart = now
+        let end = 2 * timeSource.monotonicNanoseconds() - turnStart
+        for _ in 0..<Self.handshakeStepsPerTurn {
+            handshakes.removeFirst()?.runHandshakeStep()
+            if handshakes.isEmpty || timeSource.monotonicNanoseconds() >= end { break }
+        }
+        lookAgain()
     }
 
     private func claim() {

@@ -23,7 +23,9 @@ struct FrameOverlapTests {
         try node.append(text, to: node.logs[0])
         node.lane.flush()
         node.disk.clock.advance(nanoseconds: 5_000_000)
-        return try #require(journal.takeJob())
+        var frame: (any DiskJob)?
+        if case .job(let job) = journal.takeJob() { frame = job }
+        return try #require(frame)
     }
 
     private func end(_ frame: any DiskJob) {
@@ -78,7 +80,7 @@ struct FrameOverlapTests {
         while count < 5000 {
             if let start = pacer.nextStart(inFlightCount: flying.count), start < flying.first?.end ?? .max {
                 now = max(now, start)
-                pacer.noteStart(at: now)
+                pacer.noteStart(at: now, entryCount: 1)
                 let begins = isSerial ? flying.last?.end ?? now : now
                 flying.append((now, begins + writeTime, !flying.isEmpty))
             } else {
@@ -90,6 +92,18 @@ struct FrameOverlapTests {
             }
         }
         return Double(overlapCount) / Double(count)
+    }
+
+    @Test("a quick disk rests after a frame with several entries, but a lone producer never waits")
+    func rests() {
+        func gap(writeTime: UInt64, entryCount: Int) -> UInt64? {
+            var pacer = FramePacer(shortestGap: JournalOptions().overlapNanoseconds)
+            pacer.noteEnd(after: writeTime, overlapped: false)
+            pacer.noteStart(at: 0, entryCount: entryCount)
+            return pacer.nextStart(inFlightCount: 0)
+        }
+        #expect([1, 2, 50].map { gap(writeTime: 100_000, entryCount: $0) } == [0, 200_000, 400_000])
+        #expect(gap(writeTime: 4_000_000, entryCount: 50) == 1_000_000)
     }
 
     @Test("frames overlap only on a disk that is slow and works on several at once")

@@ -197,7 +197,9 @@ struct JournalTests {
                 _ = try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(1), durably: true)
                 lane.flush()
                 while log.syncedEndOffset < log.logEndOffset || lane.journals[0].progress.state != .open {
-                    if lane.poll(waitNanoseconds: nil) == 0 { usleep(100) }
+                    if lane.poll(waitNanoseconds: nil) == 0 {
+                        _ = lane.journals[0].shared.runner.waitBriefly()
+                    }
                 }
                 left -= 1
             }

@@ -1,7 +1,7 @@
 public import SystemIO
 
-/// Runs disk jobs as events of an append queue. Each takes as long as a sync and has its effect at its end, so
-/// jobs overtake each other, and a crash loses any of those in flight.
+/// Runs disk jobs as events of an append queue. Each takes as long as a sync and has its effect at its end,
+/// so jobs overtake each other, and a crash loses any of those in flight.
 public final class SimulatedJobRunner: DiskJobRunner, @unchecked Sendable {
     // @unchecked: everything runs on the thread of the simulation.
 
@@ -39,11 +39,15 @@ public final class SimulatedJobRunner: DiskJobRunner, @unchecked Sendable {
     }
 
     private func startJob(of source: any DiskJobSource) {
-        guard let queue, let job = source.takeJob() else { return }
-        queue.call(at: queue.drawSyncEnd()) { [self] in
-            perform(job)
-            source.finish(job)
-            startJob(of: source)
+        guard let queue else { return }
+        switch source.takeJob() {
+        case .idle(let time): if let time { schedule(source, at: time) }
+        case .job(let job):
+            queue.call(at: queue.drawSyncEnd()) { [self] in
+                perform(job)
+                source.finish(job)
+                startJob(of: source)
+            }
         }
     }
 

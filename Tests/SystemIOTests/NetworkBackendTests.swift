@@ -447,9 +447,13 @@ struct NetworkBackendTests {
     func wait(_ kind: NetworkKind) throws {
         let backend = try kind.make()
         let clock = SystemClock()
-        let begin = clock.monotonicNanoseconds()
-        backend.poll(waitNanoseconds: 2_000_000)
-        #expect(clock.monotonicNanoseconds() - begin >= 2_000_000)
+        // The kernel interrupts a wait of this thread whenever it tears down an earlier test's io_uring.
+        let hasWaited = (0..<20).contains { _ in
+            let begin = clock.monotonicNanoseconds()
+            backend.poll(waitNanoseconds: 2_000_000)
+            return clock.monotonicNanoseconds() - begin >= 2_000_000
+        }
+        #expect(hasWaited)
     }
 
     @Test(

@@ -96,6 +96,30 @@ struct TLSTests {
         try server.turn { server.lane.connections.count == 0 }
     }
 
+    @Test("a request does not wait for the handshakes of a crowd", arguments: NetworkChoice.backEnds)
+    func crowd(_ backend: NetworkChoice) throws {
+        let keys = try keys.get()
+        let server = try HandTurnedServer(backend, tls: try keys.server())
+        let security = try keys.security()
+        func connect(_ delegate: Delegate) throws -> RPCChannel {
+            let channel = try RPCChannel(
+                to: server.listener.address, on: server.lane, security: security, delegate: delegate)
+            channel.send(payload([1]))
+            return channel
+        }
+        let (early, late) = (Delegate(), Delegate())
+        let first = try connect(early)
+        try server.turn { early.frames.count == 1 }
+        let others = try (0..<100).map { _ in try connect(late) }
+        try server.turn { server.lane.connections.count == 202 }
+        first.send(payload([2]))
+        try server.turn { early.frames.count == 2 }
+        #expect(!server.lane.handshakes.isEmpty && late.frames.count < 50)
+        try server.turn { late.frames.count == 100 }
+        for channel in others + [first] { channel.close() }
+        try server.turn { server.lane.connections.count == 0 }
+    }
+
     @Test("a connection takes its TLS session along to another lane", arguments: NetworkChoice.backEnds)
     func moves(_ backend: NetworkChoice) throws {
         let keys = try keys.get()

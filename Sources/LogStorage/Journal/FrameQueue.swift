@@ -37,7 +37,7 @@ struct FrameQueue {
         nextSequence += 1
         writingCount += 1
         inFlight.append(frame)
-        pacer.noteStart(at: now)
+        pacer.noteStart(at: now, entryCount: frame.entryCount)
         return frame
     }
 

@@ -6,8 +6,8 @@ internal import SystemIO
 /// one write, where each log would need a sync of its own. Each lane uses it through a `LaneJournal`.
 ///
 /// A log writes its batches to the segment as always, and stages a copy in the next frame. Threads of the
-/// journal write the frames, so no lane waits for another. When half of the file is in use, a checkpoint syncs
-/// the segments and retires the frames.
+/// journal write the frames, so no lane waits for another. When half of the file is in use, a checkpoint
+/// syncs the segments and retires the frames.
 ///
 /// | state | on | next |
 /// | --- | --- | --- |
@@ -45,7 +45,7 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     /// The sequence of the frame that is being filled.
     let nextSequence = Atomic<UInt64>(1)
 
-    private let lock = HandLock()
+    private let lock = ContendedLock()
     private let meter: DiskActivity.Meter
     private var state = State.absent { didSet { noteNewsForAll() } }
     private var members: [JournalMember] = []
@@ -321,8 +321,8 @@ final class Journal: DiskJobSource, @unchecked Sendable {
         return min(restEnd, nextFrameTime ?? .max)
     }
 
-    func takeJob() -> (any DiskJob)? {
-        let job = change { () -> (any DiskJob)? in
+    func takeJob() -> NextDiskJob {
+        let job = change(schedules: false) { () -> (any DiskJob)? in
             let now = runner.now
             if nextFrameTime ?? .max <= now { return sealFrame(now) }
             guard let kind = nextChore else { return nil }
@@ -330,8 +330,12 @@ final class Journal: DiskJobSource, @unchecked Sendable {
             if kind == .remove { state = .removing }
             return JournalChore(kind, file, in: directory)
         }
-        if job != nil { meter.note(1) }
-        return job
+        let (time, restEnd) = lock.withLock { (nextJobTime, frames.isIdle ? frames.pacer.restEnd : 0) }
+        // Entries are likely to come during a rest, and their lanes then need not wake a thread.
+        guard let job else { return .idle(until: restEnd > runner.now ? min(restEnd, time ?? .max) : time) }
+        meter.note(1)
+        if let time { runner.schedule(self, at: time) }
+        return .job(job)
     }
 
     private func sealFrame(_ now: UInt64) -> JournalFrame {

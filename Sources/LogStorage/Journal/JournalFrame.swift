@@ -6,6 +6,7 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
 
     /// The size so far, with the header and without padding.
     private(set) var byteCount = JournalFormat.frameHeaderByteCount
+    private(set) var entryCount = 0
     /// Buffers of this size or more are aligned as O_DIRECT requires. It doubles when needed.
     private(set) var buffer = IOBuffer(byteCount: IOBuffer.alignedByteCount)
     /// The lanes that wait for it.
@@ -37,6 +38,7 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
         buffer.copy(template.bytes, to: byteCount)
         JournalFormat.storeEntry(kind, extent, in: buffer, at: byteCount)
         byteCount += template.byteCount
+        entryCount += 1
         var index = 0
         while index < batches.count {
             buffer.copy(batches[index], to: byteCount)
@@ -64,7 +66,7 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
 
     /// Empties the frame for its next use.
     func reset() {
-        byteCount = JournalFormat.frameHeaderByteCount
+        (byteCount, entryCount) = (JournalFormat.frameHeaderByteCount, 0)
         members.removeAll(keepingCapacity: true)
         (file, failure, hasEnded) = (nil, nil, false)
     }

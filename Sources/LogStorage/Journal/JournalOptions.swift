@@ -9,7 +9,8 @@ public struct JournalOptions: Sendable {
     public var bulkByteCount = 32 << 10
     /// The most that waits for one write of the journal. Further appends sync their segments.
     public var frameByteCount = 4 << 20
-    /// Overlapping frames begin at least this far apart. Cloud volumes allow a few thousand requests a second.
+    /// Overlapping frames begin at least this far apart, and no rest keeps frames further apart. Cloud
+    /// volumes allow a few thousand requests a second.
     public var overlapNanoseconds: UInt64 = 1_000_000
     /// The file grows in such steps.
     public var growthByteCount = 4 << 20

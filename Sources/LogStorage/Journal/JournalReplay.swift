@@ -65,7 +65,8 @@ struct JournalReplay: Sendable {
         return try work.results.map { try $0.get() }
     }
 
-    /// Compares all entries with their segments before it writes any: one foreign batch voids a log's entries.
+    /// Compares all entries with their segments before it writes any: one foreign batch voids a log's
+    /// entries.
     private func replay(_ path: String, _ run: Run) throws -> DurableEnds {
         let file = try fileSystem.open(path, .read)
         let plan = try ReplayPlan(JournalContents(reading: file, keepsBytes: false))

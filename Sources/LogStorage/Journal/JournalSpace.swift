@@ -1,7 +1,7 @@
 /// Plans the space of a journal's file: what fits, when it grows, and which blocks are zeroed in advance.
 ///
-/// A checkpoint costs a sync for each log, so the file grows with the number of logs that use it. Otherwise it
-/// stays small, because overwriting a block is the cheapest durable write: it changes no metadata.
+/// A checkpoint costs a sync for each log, so the file grows with the number of logs that use it. Otherwise
+/// it stays small, because overwriting a block is the cheapest durable write: it changes no metadata.
 struct JournalSpace {
     private(set) var ring = JournalRing()
     /// The size of the file.

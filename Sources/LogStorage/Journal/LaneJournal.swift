@@ -3,8 +3,8 @@ internal import RecordFormat
 internal import Synchronization
 internal import SystemIO
 
-/// One lane's side of a `Journal`: tells its logs when their entries are durable, and syncs their segments for
-/// checkpoints. Only that lane uses it.
+/// One lane's side of a `Journal`: tells its logs when their entries are durable, and syncs their segments
+/// for checkpoints. Only that lane uses it.
 final class LaneJournal {
     private struct Waiter {
         let log: JournaledLog

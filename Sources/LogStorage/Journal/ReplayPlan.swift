@@ -1,8 +1,8 @@
 internal import RecordFormat
 internal import SystemIO
 
-/// Which entries of a journal are replayed: the live ones that no revocation has voided. It keeps a few numbers
-/// for each log, and reads the entries again when they are needed.
+/// Which entries of a journal are replayed: the live ones that no revocation has voided. It keeps a few
+/// numbers for each log, and reads the entries again when they are needed.
 public struct ReplayPlan {
     /// What the journal has of one log.
     struct Log: Sendable {

@@ -72,8 +72,8 @@ extension BrokerSettings {
             + " milliseconds, at once or in sum")
     public static let diskFaultFile = BrokerSetting<String?>(
         "dmq.disk.fault.file", default: nil,
-        meaning: "for testing disk faults: a file that says slow MS, stall MS PERIOD, hang, freeze"
-            + " or full; read up to ten times a second")
+        meaning: "for testing disk faults: a file that says slow MS, stall MS PERIOD, hang, freeze,"
+            + " full or volume MICROSECONDS REQUESTS MEGABYTES; read up to ten times a second")
     public static let syncDelayMilliseconds = BrokerSetting<Int>(
         "dmq.sync.delay.ms", default: 5, .integers(0...100), .milliseconds,
         meaning: "milliseconds for which a sync may be delayed to cover more of a fast stream of"

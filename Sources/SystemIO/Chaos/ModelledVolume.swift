@@ -45,7 +45,7 @@ public struct ModelledVolume: Sendable, Equatable, CustomStringConvertible {
             (byteCount + Self.requestByteCount - 1) / Self.requestByteCount + (changesMetadata ? 1 : 0)
         let earliest = now.subtractingSaturated(Self.burstNanoseconds)
         debt.requests =
-            max(debt.requests, earliest) + UInt64(count) * 1_000_000_000 / UInt64(requestsPerSecond)
+            max(debt.requests, earliest) + UInt64.nanoseconds(seconds: count) / UInt64(requestsPerSecond)
         debt.bytes = max(debt.bytes, earliest) + UInt64(byteCount) * 1000 / UInt64(megabytesPerSecond)
         return max(now, debt.requests, debt.bytes) + UInt64(syncMicroseconds) * 1000
     }

@@ -4,11 +4,18 @@ public protocol DiskJob: AnyObject, Sendable {
     func perform()
 }
 
+/// What a thread that asks for a job is to do.
+public enum NextDiskJob {
+    case job(any DiskJob)
+    /// Nothing is due. A time has the effect of `DiskJobRunner.schedule`, but wakes no other thread.
+    case idle(until: UInt64?)
+}
+
 /// Decides which jobs run, and when. A job is made only when a thread is ready for it, so it can take in all
 /// that has arrived until then. Any thread may call.
 public protocol DiskJobSource: AnyObject, Sendable {
     /// The next job that is due. Calls `DiskJobRunner.schedule` if there are further ones.
-    func takeJob() -> (any DiskJob)?
+    func takeJob() -> NextDiskJob
 
     /// The job was performed. The caller must call `takeJob` next.
     func finish(_ job: any DiskJob)

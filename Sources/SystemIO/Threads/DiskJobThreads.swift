@@ -45,15 +45,24 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
 
     private func work(_ own: Int) {
         while let source = awaitRequest(own) {
-            Self.runJobs(of: source)
-            monitor.locked { if generation == own { busyCount -= 1 } }
+            let time = Self.runJobs(of: source)
+            monitor.locked {
+                guard generation == own else { return }
+                busyCount -= 1
+                if let time, time < request?.time ?? .max { request = (source, time) }
+            }
         }
     }
 
-    private static func runJobs(of source: any DiskJobSource) {
-        while let job = source.takeJob() {
-            job.perform()
-            source.finish(job)
+    /// - Returns: when to ask for a job again.
+    private static func runJobs(of source: any DiskJobSource) -> UInt64? {
+        while true {
+            switch source.takeJob() {
+            case .idle(let time): return time
+            case .job(let job):
+                job.perform()
+                source.finish(job)
+            }
         }
     }
 

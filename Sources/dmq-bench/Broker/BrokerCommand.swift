@@ -56,8 +56,8 @@ enum BrokerCommand {
                     "Measures 6, 100 and 1000 partitions with batches of 16KiB, on one node at 20000 records "
                         + "per second, on three nodes at 5000, and on both without a limit. --partitions, "
                         + "--nodes, --pace, --rate and --batch-bytes replace these values.",
-                    "A run takes 60s unless --duration is given, so all twelve loads take half an hour for each "
-                        + "of the --repeat runs.",
+                    "A run takes 60s unless --duration is given, so all twelve loads take half an hour for "
+                        + "each of the --repeat runs.",
                 ]),
             CommandDescription(
                 name: "batch-cost",

@@ -90,7 +90,8 @@ struct SyncTimeTests {
     }
 }
 
-/// The load of `dmq-bench broker keyed`: four producers with 5 ms of linger send about 5,000 records a second.
+/// The load of `dmq-bench broker keyed`: four producers with 5 ms of linger send about 5,000 records a
+/// second.
 private final class KeyedProducer: SimulatedClient {
     var latencies: [UInt64] = []
     /// The partitions that each node leads.

@@ -1,0 +1,50 @@
+internal import LogStorage
+internal import RecordFormat
+
+/// What a fetcher remembers of one partition.
+struct FetchState {
+    /// As the leader's session has it; nil: the session does not have the partition.
+    var session: ReplicaFetchPartition?
+    /// What the leader was told last.
+    var told: ReplicaFetchPartition?
+    /// It is among the replicas that may have something to tell.
+    var isNoted = false
+    /// After an error, nothing is asked before.
+    var retryTime: Duration?
+    /// Nothing is asked because of the throttle, not after an error.
+    var isThrottled = false
+    /// In a row.
+    var failureCount = 0
+    /// What the leader sent could not be appended.
+    var hasRefused = false
+
+    /// Whether the replica is not as `last` says.
+    func hasChanges(of replica: FollowerReplica, since last: ReplicaFetchPartition?) -> Bool {
+        guard let last else { return true }
+        let log = replica.log
+        return last.fetchOffset != log.logEndOffset || last.currentLeaderEpoch != replica.leaderEpoch
+            || last.lastFetchedEpoch != log.latestLeaderEpoch ?? .none
+            || last.logStartOffset != log.logStartOffset || last.topicID != replica.topicID
+            || replica.isSynced && last.syncedEndOffset != log.syncedEndOffset
+    }
+
+    /// For a poll.
+    mutating func ask(_ replica: FollowerReplica) -> ReplicaFetchPartition {
+        let request = replica.request
+        session = request
+        told = request
+        return request
+    }
+
+    /// For an immediate request: wants records only if the poll that waits does not ask for them.
+    mutating func tell(_ replica: FollowerReplica) -> ReplicaFetchPartition {
+        var request = replica.request
+        if let session, session.fetchOffset == request.fetchOffset,
+            session.currentLeaderEpoch == request.currentLeaderEpoch, session.topicID == request.topicID
+        {
+            request.wantsRecords = false
+        }
+        told = request
+        return request
+    }
+}
