@@ -47,7 +47,7 @@ extension Lane {
     func remove(_ connection: Connection) {
         connections.remove(connection)
         counters.connections.add(-1)
-        if isDraining && connections.count == 0 { stop() }
+        if connections.count == 0 { drained.take()?() }
     }
 
     /// Makes sure that all connections are checked for time-outs at `deadline` or soon after. Does nothing if
@@ -81,14 +81,16 @@ extension Lane {
 extension Lane {
     /// Shuts the lane down gracefully: each connection closes when it has no requests in flight, or after
     /// `milliseconds` at the latest. Then the lane stops.
-    func drain(milliseconds: Int64) {
+    /// - Parameter then: is called instead of stopping early, when the last connection has closed.
+    func drain(milliseconds: Int64, then: (() -> Void)? = nil) {
         isDraining = true
+        drained = then ?? { [unowned self] in stop() }
         var index = connections.count - 1
         while index >= 0 {
             if index < connections.count { connections.all[index].drain() }
             index -= 1
         }
-        if connections.count == 0 { return stop() }
+        if connections.count == 0 { drained.take()?() }
         schedule(afterMilliseconds: milliseconds) { [unowned self] in
             closeConnections()
             stop()

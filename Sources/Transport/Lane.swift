@@ -89,8 +89,10 @@ public final class Lane: @unchecked Sendable {
     let refusals: BoundedLog
     /// The most recent log lines about refused connections, oldest first.
     public var recentRefusals: [BoundedLog.Line] { refusals.recentLines }
-    /// Whether the lane is shutting down: it stops when its last connection has closed.
+    /// Whether the lane is shutting down.
     var isDraining = false
+    /// Is called once, when a draining lane has no connection left.
+    var drained: (() -> Void)?
 
     /// A submitted closure, wrapped in a struct to save allocations. Swift would allocate a wrapper each time
     /// a bare closure is put into or taken out of a generic container.

@@ -66,8 +66,19 @@ public final class LaneGroup: @unchecked Sendable {
     ///
     /// Close the listeners first. Do not call this on a lane.
     public func stop(drainMilliseconds: Int64 = 0) {
-        for lane in lanes where !threads.isEmpty {
-            _ = lane.submit { lane.drain(milliseconds: drainMilliseconds) }
+        // A lane without connections may still owe its part of a request that another lane has to answer.
+        let running = lanes.prefix(threads.count)
+        let busyCount = Locked(running.count)
+        let noteDrained: @Sendable () -> Void = {
+            let isLast = busyCount.withLock { count in
+                count -= 1
+                return count == 0
+            }
+            if isLast { for lane in running { lane.stop() } }
+        }
+        for lane in running {
+            let isSent = lane.submit { lane.drain(milliseconds: drainMilliseconds, then: noteDrained) }
+            if !isSent { noteDrained() }
         }
         for thread in threads { thread.join() }
         threads = []

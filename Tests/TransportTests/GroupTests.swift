@@ -169,6 +169,34 @@ struct GroupTests {
         #expect(server.listener.limits.count == 0)
     }
 
+    @Test("A lane without connections goes on while another needs it", arguments: NetworkChoice.backEnds)
+    func drainTogether(_ backend: NetworkChoice) throws {
+        final class Dependent: FrameHandler {
+            let lanes: Locked<[Lane]>
+            init(_ lanes: Locked<[Lane]>) { self.lanes = lanes }
+            func connectionOpened(_ connection: Connection) {}
+            func frameArrived(_ frame: BufferSlice, _ ticket: ResponseTicket) {
+                let isDraining = ticket.lane.isDraining
+                ticket.lane.schedule(afterMilliseconds: 20) { [self] in
+                    guard isDraining else { return frameArrived(frame, ticket) }
+                    let allRun = lanes.withLock { $0 }.allSatisfy { $0.submit {} }
+                    ticket.complete(OutboundPayload(BufferSlice(IOBuffer(copying: [allRun ? 1 : 0]))))
+                }
+            }
+            func connectionClosed(_ connection: Connection, _ reason: CloseReason) {}
+        }
+        let lanes = Locked<[Lane]>([])
+        let server = try RunningServer(backend, lanes: 2) { _ in Dependent(lanes) }
+        lanes.withLock { $0 = server.group.lanes }
+        defer { lanes.withLock { $0 = [] } }
+        let socket = try Socket.connect(to: server.listener.address)
+        try socket.send(BufferSlice(IOBuffer(copying: TestClient.frame([7]))))
+        while server.group.lanes.allSatisfy({ $0.counters.requests.value == 0 }) {}
+        server.listener.stopAccepting()
+        server.group.stop(drainMilliseconds: 60_000)
+        #expect(try receiveFrame(socket) == [1])
+    }
+
     @Test("What is not answered by the deadline is not waited for", arguments: NetworkChoice.backEnds)
     func drainDeadline(_ backend: NetworkChoice) throws {
         final class Never: FrameHandler {
