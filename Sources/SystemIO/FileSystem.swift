@@ -15,6 +15,11 @@ public enum OpenMode: Sendable {
     /// Must not exist. Each write is durable when it completes, and bypasses the page cache where the file
     /// system can (O_DSYNC, O_DIRECT). Its position, length and memory must be multiples of 4 KiB.
     case createSynced
+    /// Must exist. Writes are as with `createSynced`.
+    case readWriteSynced
+
+    /// Whether each write is durable when it completes.
+    public var syncsWrites: Bool { self == .createSynced || self == .readWriteSynced }
 }
 
 /// What a sync makes durable.

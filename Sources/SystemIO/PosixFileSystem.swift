@@ -19,14 +19,15 @@ public final class PosixFileSystem: FileSystem {
             case .createOrOpen: O_RDWR | O_CREAT
             case .createNew: O_RDWR | O_CREAT | O_EXCL
             case .createSynced: O_RDWR | O_CREAT | O_EXCL | O_DSYNC
+            case .readWriteSynced: O_RDWR | O_DSYNC
             }
         let descriptor = try Self.openDescriptor(.open, path, flags)
         // Set afterwards, because a file system without O_DIRECT would create the file and then refuse it.
         // There, writes go through the page cache and O_DSYNC syncs them.
-        if mode == .createSynced { _ = SystemCall.once { fcntl(descriptor.rawValue, F_SETFL, __O_DIRECT) } }
+        if mode.syncsWrites { _ = SystemCall.once { fcntl(descriptor.rawValue, F_SETFL, __O_DIRECT) } }
         return PosixFile(
             path: path, descriptor: descriptor, isWritable: mode != .read,
-            syncMethod: mode == .createSynced ? .byWrite : .data, disturbed: disturbed)
+            syncMethod: mode.syncsWrites ? .byWrite : .data, disturbed: disturbed)
     }
 
     /// Every descriptor is closed in a process that this one becomes (O_CLOEXEC).

@@ -10,7 +10,7 @@ public final class SimulatedFile: File, @unchecked Sendable {
     let process: Incarnation
     let inode: SimulatedInode
     private let canWrite: Bool
-    /// Set for `OpenMode.createSynced`.
+    /// See `OpenMode.syncsWrites`.
     var syncsWrites = false
 
     init(disk: SimulatedDisk, process: Incarnation, inode: SimulatedInode, path: String, canWrite: Bool) {

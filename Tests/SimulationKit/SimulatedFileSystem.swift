@@ -19,13 +19,13 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 
     public func open(_ path: String, _ mode: OpenMode) throws(IOError) -> any File {
         let exists = disk.lock.withLock { disk.node(path) != nil }
-        let creates = !exists && mode != .read && mode != .readWrite
+        let creates = !exists && mode != .read && mode != .readWrite && mode != .readWriteSynced
         return try disk.perform(.open, path, process, changes: creates, detail: "\(mode)") {
             (_) throws(Refusal) -> SimulatedFile in
             let inode = try findOrCreate(path, mode)
             let file = SimulatedFile(
                 disk: disk, process: process, inode: inode, path: path, canWrite: mode != .read)
-            file.syncsWrites = mode == .createSynced
+            file.syncsWrites = mode.syncsWrites
             return file
         }
     }

@@ -30,8 +30,9 @@ enum PlantedJournalBug: CaseIterable {
         case .earlyAcknowledgement:
             guard let file = frame.file else { return }
             let directory = LogDirectory(path: LogLayout.parent(of: file.path), fileSystem: fileSystem)
+            let cached = try fileSystem.open(file.path, .readWrite)
             frame.file = JournalFile(
-                try fileSystem.open(file.path, .readWrite), salt: file.salt,
+                cached, frameFiles: [cached], salt: file.salt,
                 try fileSystem.openDirectory(directory.path), directory)
         case .replayOverTruncation: Self.misdirectRevocations(in: frame.buffer, end: frame.byteCount)
         case .hiddenOverlap: frame.numbers.durableSequence = frame.numbers.sequence - 1

@@ -92,6 +92,7 @@ def _keyed_cloud(measured: Measurements) -> str:
 
 def _kafka(measured: Measurements) -> str:
     loads = [
+        ("one node, 20,000 records/s", "--nodes 1 --pace rate --duration 20s", [P50, _P99, _CPU, _MEMORY]),
         ("three nodes, 5,000 records/s", "--nodes 3 --pace rate --duration 20s", [P50, _P99, _CPU, _MEMORY]),
         ("one node, no rate limit", "--nodes 1 --pace unlimited --duration 10s", [THROUGHPUT, _CPU, _MEMORY]),
     ]

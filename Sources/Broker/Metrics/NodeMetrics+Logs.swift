@@ -68,7 +68,7 @@ extension NodeMetrics {
                 value(sums[$0.path] ?? JournalStatistics())
             }
         }
-        write("dmq_journal_bytes", .gauge, "size of the journals in the log directory") { $0.fileByteCount }
+        write("dmq_journal_bytes", .gauge, "size of the journal in the log directory") { $0.fileByteCount }
         write("dmq_journal_writes_total", .counter, "writes to journals") { $0.writeCount }
         write("dmq_journal_written_bytes_total", .counter, "bytes of those writes") { $0.writtenByteCount }
         write("dmq_journal_entries_total", .counter, "writes of logs that a journal has made durable") {

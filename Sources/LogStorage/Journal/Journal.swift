@@ -270,7 +270,16 @@ final class Journal: DiskJobSource, @unchecked Sendable {
     }
 
     /// Removes the file when the segments have all entries.
-    func giveBackSpace() { change { drain() } }
+    func giveBackSpace() {
+        let wasOpen = change {
+            defer { drain() }
+            return state == .open
+        }
+        guard wasOpen else { return }
+        directory.logger.log(
+            .warn, "journal is removed because space is short; small appends are slower",
+            [LogField("path", directory.path)])
+    }
 
     /// Tries again what has failed on a full disk.
     func retry() { change { isRemovalRefused = false } }

@@ -5,6 +5,9 @@ internal import SystemIO
 final class JournalFile: Sendable {
     let salt: UInt64
     private let file: any File
+    /// The same file, opened for each frame that can be in flight. Where writes pass through the page cache,
+    /// Linux reports a failure once for each open file, so one write could take the error of another.
+    private let frameFiles: [any File]
     private let names: any OpenDirectory
     private let directory: LogDirectory
 
@@ -15,11 +18,24 @@ final class JournalFile: Sendable {
     convenience init(in directory: LogDirectory) throws(IOError) {
         let names = try directory.fileSystem.openDirectory(directory.path)
         let file = try directory.fileSystem.open(directory.nextJournalPath(), .createSynced)
-        self.init(file, salt: SystemRandom.seed(), names, directory)
+        var frameFiles: [any File] = []
+        do throws(IOError) {
+            for _ in 0..<FramePacer.depth {
+                frameFiles.append(try directory.fileSystem.open(file.path, .readWriteSynced))
+            }
+        } catch {
+            try? SegmentSwap.removeIfPresent(file.path, directory.fileSystem)
+            throw error
+        }
+        self.init(file, frameFiles: frameFiles, salt: SystemRandom.seed(), names, directory)
     }
 
-    init(_ file: any File, salt: UInt64, _ names: any OpenDirectory, _ directory: LogDirectory) {
+    init(
+        _ file: any File, frameFiles: [any File], salt: UInt64, _ names: any OpenDirectory,
+        _ directory: LogDirectory
+    ) {
         self.file = file
+        self.frameFiles = frameFiles
         self.salt = salt
         self.names = names
         self.directory = directory
@@ -48,8 +64,13 @@ final class JournalFile: Sendable {
         }
     }
 
+    /// The frame is durable on return. Those in flight have consecutive sequences.
+    func writeFrame(_ slices: [BufferSlice], sequence: UInt64, at position: Int) throws(IOError) {
+        try frameFiles[Int(sequence % UInt64(frameFiles.count))].write(slices, at: Int64(position))
+    }
+
     /// The bytes are durable on return.
-    func write(_ slices: [BufferSlice], at position: Int) throws(IOError) {
+    fileprivate func write(_ slices: [BufferSlice], at position: Int) throws(IOError) {
         try file.write(slices, at: Int64(position))
     }
 

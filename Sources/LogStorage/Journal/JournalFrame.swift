@@ -60,7 +60,7 @@ final class JournalFrame: DiskJob, @unchecked Sendable {
         JournalFormat.storeFrameHeader(salt: file.salt, numbers, byteCount: byteCount, in: buffer)
         buffer.copy(BufferSlice(Self.zeros, 0..<paddedByteCount - byteCount), to: byteCount)
         slices.append(BufferSlice(buffer, 0..<paddedByteCount))
-        do { try file.write(slices, at: position) } catch { failure = error }
+        do { try file.writeFrame(slices, sequence: numbers.sequence, at: position) } catch { failure = error }
         slices.removeLast()
     }
 

@@ -82,7 +82,8 @@ final class JournaledLog {
         let journal = self.journal
         isBulk = stagedByteCount(journal) + byteCount > journal.shared.options.bulkByteCount
         unsyncedByteCount = 0
-        if !isBulk, journal.progress.state == .absent { journal.shared.noteSmallSync() }
+        let state = journal.progress.state
+        if !isBulk, state == .absent || state == .creating { journal.shared.noteSmallSync() }
     }
 
     // MARK: Checkpoints

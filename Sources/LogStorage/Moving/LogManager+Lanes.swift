@@ -71,7 +71,7 @@ extension LogManager {
 }
 
 extension PartitionLog {
-    /// - Returns: whether this lane's journal has no live entries of the log, or nothing is written any more.
+    /// - Returns: whether the journal has no live entries of the log, or nothing is written any more.
     fileprivate func advanceLeavingJournal() -> Bool {
         guard let journaled = commit.journaled else { return true }
         guard directory.failure != nil else { return journaled.leave() }

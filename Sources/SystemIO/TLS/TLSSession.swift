@@ -102,7 +102,9 @@ public final class TLSSession: @unchecked Sendable {
     }
 
     /// The group of the key exchange, as in `x25519`. It decides most of a handshake's cost.
-    public var groupName: String? { dmq_tls_group_name(handle).map { String(cString: $0) } }
+    public var groupName: String? {
+        isEstablished ? dmq_tls_group_name(handle).map { String(cString: $0) } : nil
+    }
 
     /// The subject of the peer's certificate, which was verified; nil if it has shown none.
     public var peerSubject: CertificateSubject? {

@@ -28,8 +28,8 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
 
     public func schedule(_ source: any DiskJobSource, at time: UInt64) {
         let isEarlier = monitor.locked {
-            guard time < request?.time ?? .max else { return false }
-            request = (source, time)
+            guard time < request?.time ?? .max || threads.isEmpty else { return false }
+            request = (source, min(time, request?.time ?? .max))
             if busyCount >= threads.count, threads.count < limit { startThread() }
             return true
         }
@@ -37,7 +37,8 @@ public final class DiskJobThreads: DiskJobRunner, @unchecked Sendable {
         if isEarlier { monitor.wakeOne() }
     }
 
-    /// If the process may have no more threads, the present ones do the work.
+    /// If the process may have no more threads, the present ones do the work. Without any, the next request
+    /// tries again.
     private func startThread() {
         let thread = try? JoinableThread(name: name) { [self, generation] in work(generation) }
         if let thread { threads.append(thread) }
