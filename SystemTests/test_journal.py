@@ -280,7 +280,7 @@ class EvenLoad:
                 TOPIC, bytes(16384), partition=number, on_delivery=lambda error, _: errors.append(error)
             )
         assert self._producer.flush(PATIENCE_SECONDS) == 0
-        self.mebibytes += errors.count(None) / 64
+        self.mebibytes += sum(error is None for error in errors) / 64
         return not any(errors)
 
 

@@ -445,8 +445,7 @@ struct NetworkBackendTests {
 
     @Test("A wait with nothing to come ends with its time", arguments: [NetworkKind.epoll, .ring])
     func wait(_ kind: NetworkKind) throws {
-        let backend = try kind.make()
-        let clock = SystemClock()
+        let (backend, clock) = (try kind.make(), SystemClock())
         // The kernel interrupts a wait of this thread whenever it tears down an earlier test's io_uring.
         let hasWaited = (0..<20).contains { _ in
             let begin = clock.monotonicNanoseconds()

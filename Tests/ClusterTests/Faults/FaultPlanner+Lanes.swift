@@ -23,7 +23,7 @@ extension FaultPlanner {
         for partition in partitions + queues where simulation.random.chance(1, in: 2) {
             let target = Int(simulation.random.next() % UInt64(server.laneCount))
             let caller = node.lanes.all[Int(simulation.random.next() % UInt64(server.laneCount))]
-            node.process.run { [simulation] in
+            node.process.run {
                 caller.perform { $0.moveToLane(partition, target) }
             }
         }
