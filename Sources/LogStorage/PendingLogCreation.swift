@@ -16,8 +16,11 @@ struct PendingLogCreation {
     let number: Int
 
     /// Whether `names` lists only files of a new, empty log. Some of those files may be missing.
-    static func isUnused(_ directory: String, _ names: [String], _ fileSystem: any FileSystem) throws -> Bool
-    {
+    /// - Parameter allowsZeros: whether the segment may begin with zeros. The first append reserves its space
+    ///   before the files are durable.
+    static func isUnused(
+        _ directory: String, _ names: [String], allowsZeros: Bool = false, _ fileSystem: any FileSystem
+    ) throws -> Bool {
         for name in names
         where name != LogLayout.partitionMetadata && !name.hasSuffix(LogLayout.temporarySuffix) {
             guard let file = LogLayout.parse(fileName: name), file.baseOffset == .zero, file.suffix == nil,
@@ -25,7 +28,11 @@ struct PendingLogCreation {
             else { return false }
         }
         let first = LogLayout.path(directory, LogLayout.fileName(.log, .zero))
-        return try fileSystem.attributes(of: first)?.byteCount ?? 0 == 0
+        if try fileSystem.attributes(of: first)?.byteCount ?? 0 == 0 { return true }
+        guard allowsZeros else { return false }
+        let start = IOBuffer(byteCount: IOBuffer.alignedByteCount)
+        _ = try fileSystem.open(first, .read).read(into: start, 0..<start.byteCount, at: 0)
+        return [UInt8](copying: start.bytes).allSatisfy { $0 == 0 }
     }
 }
 

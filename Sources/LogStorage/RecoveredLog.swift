@@ -50,6 +50,13 @@ public struct RecoveredPartition: @unchecked Sendable {
     mutating func identify(_ metadata: PartitionMetadata?, orWrite topicID: TopicID?) throws {
         contents.topicID = metadata?.topicID ?? topicID
         if metadata == nil, let topicID { try write(topicID) }
+        // A process that was killed during the log's first append may not have synced the file.
+        if metadata != nil, contents.pendingCreation == nil, opening.recoveryPoint == nil,
+            contents.logEndOffset == .zero
+        {
+            let path = LogLayout.path(place.path, LogLayout.partitionMetadata)
+            contents.syncs.add(try directory.fileSystem.open(path, .readWrite))
+        }
     }
 
     /// Writes the topic ID to `partition.metadata` and syncs it. For a log that has never held a record, the

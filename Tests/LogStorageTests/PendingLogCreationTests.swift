@@ -230,4 +230,20 @@ struct PendingLogCreationTests {
             try node.append(1, to: log)
         }
     }
+
+    @Test(
+        "a log whose first append has only reserved space gets a durable topic ID", arguments: [false, true])
+    func interruptedFirstAppend(isTorn: Bool) throws {
+        let node = try JournalFixture(logCount: 0)
+        try node.append("lost", to: try node.create(0))
+        node.kill()
+        try #require(node.disk.writtenBytes(JournalFixture.segmentPath())?.isEmpty == false)
+        let path = "/data/events-0/partition.metadata"
+        if isTorn {
+            try node.disk.mount().open(path, .readWrite).write([BufferSlice(IOBuffer(copying: [1]))], at: 0)
+        }
+        try node.start()
+        #expect(node.logs.count == 1)
+        #expect(node.disk.syncedBytes(path) == PartitionMetadata(topicID: JournalFixture.topicID).encoded())
+    }
 }

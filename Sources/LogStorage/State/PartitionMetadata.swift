@@ -44,7 +44,9 @@ public struct PartitionMetadata: Hashable, Sendable {
         } catch {
             guard case .malformed = error else { throw error }
             let names = try fileSystem.contents(ofDirectory: directory).map(\.name)
-            guard try PendingLogCreation.isUnused(directory, names, fileSystem) else { throw error }
+            guard try PendingLogCreation.isUnused(directory, names, allowsZeros: true, fileSystem) else {
+                throw error
+            }
             return nil
         }
     }
