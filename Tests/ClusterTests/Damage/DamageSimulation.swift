@@ -113,12 +113,28 @@ final class DamageSimulation {
     private func damageAnyFile(of server: SimulatedServer) {
         guard mayForget(server) else { return }
         server.unrepaired.append(.anything)
+        let settled = checkpointedSegments(of: server)
         restart(server) { [unowned self, unowned server] in
             let files = StoredFile.all(on: server.disk)
             let kind = random.chance(1, in: 3) ? .log : StoredFile.Kind.allCases.randomElement(using: &random)
-            if let file = files.filter({ $0.kind == kind }).randomElement(using: &random) {
-                damage(file, of: server)
+            guard let file = files.filter({ $0.kind == kind }).randomElement(using: &random) else { return }
+            damage(file, of: server)
+            let hasCrashed = !files.contains { $0.path.hasSuffix("cleanshutdown") }
+            guard hasCrashed, kind == .log, server.disk.isUnreadable(file.path), !settled.contains(file.path)
+            else { return }
+            // Recovery cannot tell where such a log ends, so it keeps the files until the disk is repaired.
+            simulation.schedule(after: 1500 * FaultPlanner.millisecond) { [disk = server.disk] in
+                disk.liftDamage()
             }
+        }
+    }
+
+    /// The paths of the segments that end below their logs' recovery points.
+    private func checkpointedSegments(of server: SimulatedServer) -> [String] {
+        let logs = (server.node?.lanes.all ?? []).flatMap(\.core.logs.all)
+        return logs.flatMap { log in
+            (0..<log.segmentCount - 1).filter { log.endOffset(ofSegment: $0) < log.checkpointedRecoveryPoint }
+                .map { log.segments[$0].filePath }
         }
     }
 
