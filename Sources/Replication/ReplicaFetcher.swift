@@ -32,7 +32,7 @@ final class ReplicaFetcher {
     /// While the next poll waits for syncs: when it is sent without them.
     private var syncWaitEnd: Duration?
     private static let longestSyncWait: Duration = .milliseconds(5)
-    private static let longestJournalWait: Duration = .milliseconds(1)
+    private static let longestJournalWait: Duration = .milliseconds(3)
     /// A journal whose writes take longer gets further records while they run.
     private static let quickJournalNanoseconds: UInt64 = 500_000
 
