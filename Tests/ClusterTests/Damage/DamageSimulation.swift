@@ -113,12 +113,16 @@ final class DamageSimulation {
     private func damageAnyFile(of server: SimulatedServer) {
         guard mayForget(server) else { return }
         server.unrepaired.append(.anything)
-        let settled = checkpointedSegments(of: server)
+        let settled = checkpointedFiles(of: server)
         restart(server) { [unowned self, unowned server] in
             let files = StoredFile.all(on: server.disk)
             let kind = random.chance(1, in: 3) ? .log : StoredFile.Kind.allCases.randomElement(using: &random)
             guard let file = files.filter({ $0.kind == kind }).randomElement(using: &random) else { return }
+            let before = server.disk.writtenBytes(file.path)
             damage(file, of: server)
+            if file.path.hasSuffix(LogLayout.partitionMetadata), !settled.contains(file.path), let before {
+                restoreByHand(file.path, before, on: server)
+            }
             let hasCrashed = !files.contains { $0.path.hasSuffix("cleanshutdown") }
             guard hasCrashed, kind == .log, server.disk.isUnreadable(file.path), !settled.contains(file.path)
             else { return }
@@ -129,13 +133,28 @@ final class DamageSimulation {
         }
     }
 
-    /// The paths of the segments that end below their logs' recovery points.
-    private func checkpointedSegments(of server: SimulatedServer) -> [String] {
+    /// Before a log's first checkpoint nothing else says which topic it belongs to, so the operator must.
+    private func restoreByHand(_ path: String, _ bytes: [UInt8], on server: SimulatedServer) {
+        simulation.schedule(after: 1500 * FaultPlanner.millisecond) { [self] in
+            guard server.disk.isUnreadable(path) || server.disk.writtenBytes(path) ?? bytes != bytes else {
+                return
+            }
+            server.disk.plant(path, bytes)
+            if server.node != nil { simulation.crash(server, losesPower: false) }
+        }
+    }
+
+    /// The segments that end below their logs' recovery points, and the topic IDs that the inventory has.
+    private func checkpointedFiles(of server: SimulatedServer) -> [String] {
         let logs = (server.node?.lanes.all ?? []).flatMap(\.core.logs.all)
-        return logs.flatMap { log in
+        let topicIDs = logs.filter { $0.checkpointedRecoveryPoint > .zero }.map {
+            LogLayout.path($0.path, LogLayout.partitionMetadata)
+        }
+        let segments = logs.flatMap { log in
             (0..<log.segmentCount - 1).filter { log.endOffset(ofSegment: $0) < log.checkpointedRecoveryPoint }
                 .map { log.segments[$0].filePath }
         }
+        return segments + topicIDs
     }
 
     private func damageSealedSegment(of server: SimulatedServer, _ node: SimulatedNode) {
