@@ -53,7 +53,8 @@ extension PartitionLog {
         if cutTarget != nil { try checkChangeable() }
         guard configuration.cleanupPolicy.contains(.compact), cleaning.cancellation == nil,
             cleaning.uncleanableReason == nil, copyInProgress == nil, !isLeavingLane, !hasFileWork,
-            !integrity.isRepairing, integrity.leftovers == RepairLeftovers()
+            !integrity.isRepairing, integrity.leftovers == RepairLeftovers(),
+            !segments.all.contains(where: \.health.awaitsAborts)
         else { return nil }
         let firstDirty = firstDirtyOffset
         let asksNewest = configuration.minimumCompactionLagMilliseconds > 0

@@ -247,6 +247,7 @@ extension PartitionLog {
         guard var index = segments.floorIndex(offset) else { return found }
         do {
             while index < segments.count {
+                try checkAbortsAreKnown(in: segments[index])
                 try requireTransactions(ofSegment: index, access)
                 let transactions = segments[index].transactionIndex
                 _ = try transactions.entryCount()

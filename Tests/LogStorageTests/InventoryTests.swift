@@ -97,6 +97,33 @@ struct InventoryTests {
         #expect(try log(node).damagedRanges == [range(5, 6)])
     }
 
+    @Test("a commit marker that was missing during recovery does not leave its records aborted")
+    func missingCommit() throws {
+        let node = try node(0)
+        for sequence: Int32 in 0..<2 {
+            let batch = TestBatches.batch(
+                producerID: 7, producerEpoch: 0, sequence: sequence, isTransactional: true)
+            _ = try log(node).appendAsLeader(batch, leaderEpoch: LeaderEpoch(0), durably: true)
+            let marker = TestBatches.marker(isAbort: sequence == 1, producerID: 7, producerEpoch: 0)
+            _ = try log(node).appendAsLeader(
+                marker, leaderEpoch: LeaderEpoch(0), origin: .coordinator, durably: true)
+            try log(node).roll()
+            try log(node).syncNow()
+        }
+        stop(node)
+        let whole = try #require(node.disk.writtenBytes(first))
+        node.disk.overwrite(first, with: Array(whole.prefix(size)))
+        for path in node.disk.allPaths where path.hasSuffix(".snapshot") || path.hasSuffix("2.index") {
+            try node.fileSystem.remove(path)
+        }
+        try node.restart()
+        #expect(try repair(node, range(1, 2), from: whole, byteCount: whole.count - size))
+        try check(node, at: Offset(2))
+        #expect(try repair(node, nil, from: whole, byteCount: 0))
+        let aborted = try log(node).abortedTransactions(from: .zero, upTo: Offset(4))
+        #expect(aborted.map(\.firstOffset) == [Offset(2)])
+    }
+
     @Test("the records between two faults stay readable", arguments: [16, 65])
     func twoFaults(byte: Int) throws {
         let node = try node(40)
@@ -127,19 +154,26 @@ struct InventoryTests {
         Issue.record("the repair never ends")
     }
 
-    private func check(_ node: Node) throws {
-        let check = try #require(SegmentCheck(of: try log(node), at: .zero))
+    private func check(_ node: Node, at offset: Offset = .zero) throws {
+        let check = try #require(SegmentCheck(of: try log(node), at: offset))
         check.run { _, _ in true }
         #expect(try check.finish(in: log(node)))
     }
 
     private func repair(_ node: Node, from whole: [UInt8]) throws -> Bool {
+        try repair(node, range(7, 8), from: whole, byteCount: size)
+    }
+
+    private func repair(_ node: Node, _ wanted: Range<Offset>?, from whole: [UInt8], byteCount: Int) throws
+        -> Bool
+    {
         let repair = LogRepair(try log(node), in: node.manager)
         guard case .rewrite(let rewrite) = try repair.nextStep(mayGiveUp: false) else { return false }
         try rewrite.begin { _, _ in true }
-        #expect(rewrite.wanted == range(7, 8))
-        try rewrite.take(.batches(BufferSlice(IOBuffer(copying: Array(whole[(7 * size)...])))))
-        #expect(rewrite.copiedByteCount == size)
+        #expect(rewrite.wanted == wanted)
+        let start = Int(wanted?.lowerBound.rawValue ?? 0) * size
+        try rewrite.take(.batches(BufferSlice(IOBuffer(copying: Array(whole[start...])))))
+        #expect(rewrite.copiedByteCount == byteCount)
         var failure: String?
         repair.commit(rewrite) { failure = $0 }
         repair.end(obstacle: failure, hasNoCopy: false)

@@ -93,6 +93,12 @@ extension PartitionLog {
         }
         throw .awaitsRepair(reason: "the producer state of \(path) is incomplete")
     }
+
+    /// Throws until a transaction index that was derived from such a state is confirmed or rewritten.
+    func checkAbortsAreKnown(in segment: LogSegment) throws(LogError) {
+        guard segment.health.awaitsAborts, place.onSuspicion != nil, !integrity.hasNoCopy else { return }
+        throw .awaitsRepair(reason: "the aborted transactions of \(segment.filePath) are being checked")
+    }
 }
 
 extension LogError {

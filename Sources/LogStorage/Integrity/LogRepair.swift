@@ -226,6 +226,10 @@ public final class LogRepair {
         try log.rebuildProducers(upTo: log.logEndOffset)
         log.integrity.leftovers.doubtfulOffset = nil
         // A check finds out whether their transaction indexes are right.
-        for segment in log.segments.all where segment.baseOffset > offset { segment.suspect() }
+        for segment in log.segments.all where segment.baseOffset > offset {
+            segment.health.hasDoubtfulAborts = true
+            segment.health.revision += 1
+            segment.suspect()
+        }
     }
 }

@@ -117,7 +117,7 @@ public final class SegmentCheck: @unchecked Sendable {
         if lacksHistory { return nil }
         let usesHistory = trace.hasAborts || source.history.known?.offset == offsets.lowerBound
         guard var open = usesHistory ? try source.openTransactions(pause) : [:] else { return nil }
-        if !trace.agrees(indexes.transactions, with: trace.replay(&open)) {
+        if !trace.agrees(indexes.transactions, with: trace.replay(&open), exactly: health.hasDoubtfulAborts) {
             indexes.defects[.transactionIndex] = "the index does not match the transaction markers"
         }
         return usesHistory ? open : nil
@@ -162,6 +162,7 @@ public final class SegmentCheck: @unchecked Sendable {
             log.place.onSuspicion?()
         } else {
             segment.health.digests = found.digests
+            if !lacksHistory { segment.health.hasDoubtfulAborts = false }
             if isSealed { segment.knownLargestTimestamp = found.largestTimestamp }
         }
         if found.faults.isEmpty { segment.health.mayEndEarly = found.endsEarly }

@@ -30,10 +30,15 @@ struct SegmentHealth {
     var mayEndEarly = false
     /// Whether many batches have other leader epochs than the log lists, as in a log from another cluster.
     var hasForeignEpochs = false
+    /// Whether the transaction index was derived while earlier batches were missing, and is not confirmed.
+    var hasDoubtfulAborts = false
     /// Counts the changes, other than appends, that make a running check obsolete.
     var revision = 0
 
     var isDamaged: Bool { !faults.isEmpty || defect != nil }
+
+    /// Whether a doubtful transaction index is about to be checked or rewritten.
+    var awaitsAborts: Bool { hasDoubtfulAborts && (isSuspect || defect != nil) }
 }
 
 extension LogSegment {

@@ -63,7 +63,12 @@ struct TransactionTrace {
 
     /// Whether a stored index hides exactly the records that the `derived` one hides. Its transactions may
     /// begin earlier, with records that are deleted or compacted by now.
-    func agrees(_ stored: [AbortedTransaction], with derived: [AbortedTransaction]) -> Bool {
+    /// - Parameter isExact: allows no earlier beginning. Without a commit marker, recovery takes the
+    ///   committed
+    ///   records for a part of their producer's next transaction.
+    func agrees(_ stored: [AbortedTransaction], with derived: [AbortedTransaction], exactly isExact: Bool)
+        -> Bool
+    {
         var (stored, derived) = (stored[...], derived[...])
         var lastMarkers: [ProducerID: Offset] = [:]
         stored = stored.drop { $0.lastOffset < logStartOffset }
@@ -77,6 +82,7 @@ struct TransactionTrace {
             }
             stored.removeFirst()
             guard isAbort, entry.producerID == id, entry.firstOffset > previous,
+                !isExact || entry.firstOffset == needed?.firstOffset,
                 entry.firstOffset <= max(needed?.firstOffset ?? offset, logStartOffset),
                 entry.lastStableOffset <= max(needed?.lastStableOffset ?? offset + 1, logStartOffset)
             else { return false }
