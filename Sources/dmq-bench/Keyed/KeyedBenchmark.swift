@@ -136,7 +136,11 @@ final class KeyedBenchmark: BrokerBenchmark, Benchmark {
         }
         let cluster = try TestedCluster(
             nodeCount: point.nodeCount, options, directory, named: "keyed", kafka: kafka)
-        return try measure(cluster, options)
+        do {
+            return try measure(cluster, options)
+        } catch BenchmarkError.wrongResult(let reason) where kafka != nil {
+            throw BenchmarkError.wrongResult("with Kafka: \(reason)")
+        }
     }
 
     private func measure(_ cluster: TestedCluster, _ options: BrokerOptions) throws -> Sample {

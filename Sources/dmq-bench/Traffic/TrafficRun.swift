@@ -102,7 +102,13 @@ final class TrafficRun {
         let topic = try await client.topic(
             options.topic, mayCreate: options.kind.writes, milliseconds: 10_000)
         partitionCount = topic.partitions.count
-        return topic.partitions.map { TopicPartition(topic: options.topic, partition: $0.partition) }
+        let partitions = topic.partitions.map {
+            TopicPartition(topic: options.topic, partition: $0.partition)
+        }
+        // Waits for the leaders. While Kafka still creates a log, it may refuse a producer's first batch and
+        // take the second, after which the first is out of order.
+        if options.kind.writes { _ = try? await client.offsets(partitions, .latest) }
+        return partitions
     }
 
     private func openProducers() async throws {
