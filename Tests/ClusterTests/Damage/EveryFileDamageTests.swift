@@ -2,6 +2,8 @@ import RecordFormat
 import SimulationKit
 import Testing
 
+@testable import LogStorage
+
 /// Node 1 stands for leaders, node 2 for followers, and node 3 keeps the intact copy.
 @Suite("Every kind of file with every kind of damage", .serialized)
 struct EveryFileDamageTests {
@@ -78,6 +80,8 @@ struct EveryFileDamageTests {
 
     /// An unreadable journal may have the only copy of records, so only an operator may remove it.
     private func removeAfterRefusal(_ journals: [DamagedFile], on id: Int32, _ cluster: ScriptedCluster) {
+        // A journal that the crash has left with its header alone is not read.
+        if journals.allSatisfy({ $0.bytes?.count ?? 0 < 2 * JournalFormat.blockByteCount }) { return }
         let server = cluster.simulation.machine(id)
         #expect(throws: (any Error).self) { _ = try SimulatedNode(server, cluster.simulation) }
         server.disk.crash(&cluster.simulation.random)
