@@ -12,7 +12,7 @@ public enum NextDiskJob {
 }
 
 /// Decides which jobs run, and when. A job is made only when a thread is ready for it, so it can take in all
-/// that has arrived until then. Any thread may call.
+/// that has arrived until then. Its methods are thread-safe.
 public protocol DiskJobSource: AnyObject, Sendable {
     /// The next job that is due. Calls `DiskJobRunner.schedule` if there are further ones.
     func takeJob() -> NextDiskJob

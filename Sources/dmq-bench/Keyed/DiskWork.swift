@@ -5,9 +5,9 @@ import WebClient
 
 /// What a run has asked of the disk.
 struct DiskWork {
-    /// Of the device, for all processes; nil if the kernel does not list it.
+    /// The block device's writes by all processes; nil if the kernel has no counters for it.
     var device: (requests: UInt64, flushes: UInt64, bytes: UInt64)?
-    /// Of the first node; nil if it has no journal.
+    /// The writes of the first node's journal; nil if that node has none.
     var journal: (frames: Double, laps: Double)?
 
     /// Adds the disk's work during `body` to its sample.
