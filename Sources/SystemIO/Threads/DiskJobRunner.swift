@@ -11,8 +11,8 @@ public enum NextDiskJob {
     case idle(until: UInt64?)
 }
 
-/// Decides which jobs run, and when. A job is made only when a thread is ready for it, so it can take in all
-/// that has arrived until then. Its methods are thread-safe.
+/// Decides which jobs run, and when. A job is made only when a thread is ready for it, so one group commit
+/// covers all writes that are queued by then. Implementations must be thread-safe.
 public protocol DiskJobSource: AnyObject, Sendable {
     /// The next job that is due. Calls `DiskJobRunner.schedule` if there are further ones.
     func takeJob() -> NextDiskJob
