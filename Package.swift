@@ -364,7 +364,7 @@ let package = Package(
                 "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
                 "ObjectStore", "RemoteLog",
                 "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
+                "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules",
             ]),
         tests(
             "SimulationTests",

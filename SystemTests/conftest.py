@@ -1,5 +1,6 @@
 """The option --dmq, fixtures, the order of tests, and logs in the reports of failures."""
 
+import fcntl
 import json
 import os
 import signal
@@ -35,17 +36,28 @@ def pytest_configure(config):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Starts the longest tests first."""
+    """Starts the longest tests first, and those that run alone last."""
 
     def seconds(item):
+        if item.get_closest_marker("alone"):
+            return -1
         marker = item.get_closest_marker("seconds")
         return marker.args[0] if marker else 0
 
     items.sort(key=seconds, reverse=True)
     # Each worker begins with two consecutive tests. A long one is paired with a short one.
     workers = getattr(config, "workerinput", {}).get("workercount", 0)
-    for worker in range(min(workers, len(items) // 2)):
-        items.insert(2 * worker + 1, items.pop())
+    shared = sum(seconds(item) >= 0 for item in items)
+    for worker in range(min(workers, shared // 2)):
+        items.insert(2 * worker + 1, items.pop(shared - 1))
+
+
+@pytest.fixture(autouse=True)
+def machine(request, tmp_path_factory):
+    """The workers of a run share the parent of their folders, and lock a file there."""
+    with (tmp_path_factory.getbasetemp().parent / "machine.lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
+        yield
 
 
 @pytest.fixture

@@ -4,12 +4,10 @@ import pytest
 
 from mirror_sites import QUICK, Site
 from rest_client import Rest, eventually
-from scripts.busy_machine import CALM_QUORUM
 
 # Their names hash to different partitions.
 GROUPS = ("a", "b")
 SPLIT = {
-    **CALM_QUORUM,
     "offsets.topic.num.partitions": 2,
     "offsets.topic.replication.factor": 1,
     "default.replication.factor": 1,

@@ -3,7 +3,7 @@
 import pytest
 
 # Demotions on a busy machine may hold moves up for minutes.
-PATIENT = ("--calm", "--patience", 240)
+PATIENT = ("--patience", 240)
 
 
 @pytest.mark.seconds(40)

@@ -13,7 +13,6 @@ import confluent_kafka
 import pytest
 
 from harness import AUTHORIZER, PLAIN_ADMIN
-from scripts.busy_machine import STEADY_LEADERS
 from test_operation import PATIENCE_SECONDS, Cluster, free_port, http, wait_for
 
 MIB = 1 << 20
@@ -192,7 +191,7 @@ def lane_bytes(cluster, node):
 def test_two_busy_partitions_on_one_lane_are_separated_while_they_serve(system, nodes, rate):
     # Another leader would be the cheaper remedy.
     settings = {"dmq.lanes": 2, "auto.leader.rebalance.enable": "false"}
-    cluster = Cluster(system, QUICK | STEADY_LEADERS | settings, nodes)
+    cluster = Cluster(system, QUICK | settings, nodes)
     create_events(cluster, 12, nodes)
     # The partitions of a topic alternate between the lanes.
     busy = [number for number, brokers in enumerate(replicas(cluster)) if brokers[0] == 1 and number % 2][:2]

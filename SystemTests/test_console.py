@@ -3,6 +3,8 @@
 import pytest
 
 from harness import AUTHORIZER, LIBRDKAFKA_ATTEMPTS, PLAIN_ADMIN, listener
+from mirror_sites import Site
+from queue_jobs import Jobs
 from rest_client import eventually
 from test_damage import damaged_node
 from test_mirrors import mirrored
@@ -58,6 +60,17 @@ def test_a_queue_shows_what_holds_it_up_and_is_deleted(system):
     Queue(system, broker.address).with_each_state(key)
     system.script("console_queues.py", broker.address, key)
     assert broker.stop() == 0
+
+
+@pytest.mark.seconds(5)
+def test_dead_letters_are_sent_back_and_a_queue_gets_another_setting(system):
+    site = Site(system)
+    site.dmq("queue create jobs")
+    jobs = Jobs(site.address)
+    jobs.bury("a", "b")
+    system.script("console_queues.py", site.address)
+    assert jobs.finish(2) == ["a", "b"]
+    assert jobs.describe()["settings"]["dmq.share.retry.backoff.ms"] == "60000"
 
 
 @pytest.mark.seconds(5)

@@ -11,14 +11,13 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, To
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from rest_client import Rest
-from scripts.busy_machine import STEADY_LEADERS
 from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
 from stored_features import batch_positions
 from test_operation import PATIENCE_SECONDS, WITHOUT_BALANCER, Cluster, wait_for
 
 OFFSETS = "__consumer_offsets"
-SETTINGS = {**STEADY_LEADERS, **WITHOUT_BALANCER, "offsets.topic.num.partitions": "1"}
+SETTINGS = {**WITHOUT_BALANCER, "offsets.topic.num.partitions": "1"}
 # Each record is a batch, and five of them fill a segment.
 VALUES = [f"record {number:02} ".encode() + b"x" * 3000 for number in range(22)]
 COMMITTED = 1000

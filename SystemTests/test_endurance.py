@@ -5,7 +5,6 @@ from functools import partial
 import pytest
 
 from harness import LIBRDKAFKA_ATTEMPTS
-from scripts.busy_machine import STEADY_LEADERS, assignments
 
 
 @pytest.fixture
@@ -70,8 +69,7 @@ def test_nothing_acknowledged_is_lost_in_failovers_with_tls_and_client_certifica
 
 
 def test_no_record_is_refused_while_a_stopping_broker_hands_over_its_partitions(endure):
-    settings = [f"--set={one}" for one in assignments(STEADY_LEADERS)]
-    endure("interruption.py", "--rounds", 3, "--signal", "TERM", *settings)
+    endure("interruption.py", "--rounds", 3, "--signal", "TERM")
 
 
 @pytest.mark.seconds(45)

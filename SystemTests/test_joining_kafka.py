@@ -163,6 +163,8 @@ def test_own_features_wait_for_the_last_controller(system, kafka, release):
     rest = Rest(broker.address)
     eventually(lambda: b"node 3 was last seen running Kafka" in put_key(rest).body)
     assert "running Kafka" in dmq(system, broker.address, "cluster features --set metadata.version=30", 1)
+    small = "topic create small -c segment.bytes=100000"
+    assert "segment.bytes below" in dmq(system, broker.address, small, 1)
     report = json.loads(dmq(system, broker.address, "migrate check --json", status=1))
     assert report["kafkaControllers"]
     assert "3" in report["findings"][0]["names"]
@@ -173,3 +175,5 @@ def test_own_features_wait_for_the_last_controller(system, kafka, release):
     controllers[2].switch(is_kafka=False)
     eventually(lambda: put_key(rest).status < 300)
     assert "all nodes run dmq" in dmq(system, broker.address, "migrate check")
+    dmq(system, broker.address, small)
+    assert "topic small: Kafka 4 does not start" in dmq(system, broker.address, "migrate check")

@@ -16,7 +16,6 @@ from confluent_kafka.admin import NewPartitions
 from harness import AUTHORIZER, BROKER_SECONDS, PLAIN_ADMIN, ROOT
 from mirror_sites import QUICK, Site
 from rest_client import eventually
-from scripts.busy_machine import STEADY_LEADERS, assignments
 from scripts.frames import request
 from scripts.group_offsets import commit_offsets
 from scripts.ports import free_port
@@ -312,8 +311,7 @@ def test_the_batches_of_kafka_stay_the_same_and_a_retry_after_the_cut_over_is_re
 
 def test_the_benchmark_runs(system):
     program = system.dmq.with_name("dmq-bench")
-    settings = [f"--set={one}" for one in assignments(STEADY_LEADERS)]
-    finished = system.run(program, "broker", "mirror", "--smoke", "--directory", system.folder, *settings)
+    finished = system.run(program, "broker", "mirror", "--smoke", "--directory", system.folder)
     assert finished.status == 0
     assert "mirror/follower" in finished.output
 

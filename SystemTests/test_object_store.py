@@ -161,6 +161,10 @@ def test_the_certificate_of_the_server_is_verified(system):
         endpoint = f"endpoint=https://127.0.0.1:{server.server_port}"
         assert "certificate" in check(system, endpoint, status=1)
         check(system, endpoint, f"ca.location={folder}/ca.pem")
+        # The same server as the agent of another store's credentials.
+        agent = [f"endpoint=https://localhost:{server.server_port}", "credentials=container"]
+        agent.append(f"credentials.{endpoint}")
+        assert "certificate" in check(system, *agent, f"ca.location={folder}/ca.pem", status=1)
         server.shutdown()
 
 

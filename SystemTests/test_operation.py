@@ -13,7 +13,6 @@ import confluent_kafka
 import pytest
 
 from harness import AUTHORIZER
-from scripts.busy_machine import CALM_QUORUM
 from scripts.group_offsets import fetch_offsets
 from scripts.ports import reserve
 from scripts.rest import Client
@@ -24,7 +23,6 @@ SETTINGS = {
     "offsets.topic.num.partitions": "4",
     "transaction.state.log.num.partitions": "4",
     "group.initial.rebalance.delay.ms": "0",
-    **CALM_QUORUM,
 }
 WITHOUT_BALANCER = {"dmq.balancer.enable": "false"}
 

@@ -10,7 +10,6 @@ import pytest
 
 from harness import Broker
 from rest_client import TIMEOUT_SECONDS, Rest, basic, eventually
-from scripts.busy_machine import CALM_QUORUM, STEADY_LEADERS
 from scripts.ports import free_port
 from test_rest_administration import SECURED
 
@@ -225,7 +224,7 @@ def start_cluster(system, settings):
         own = {"node.id": number, "listeners": f"CLIENTS://{address}", "controller.quorum.voters": voters}
         log = system.new_path("broker.log")
         started.append(
-            (system.start_broker(SMALL | CALM_QUORUM | STEADY_LEADERS | settings | own, log=log), log)
+            (system.start_broker(SMALL | settings | own, log=log), log)
         )
     return [Broker(*one) for one in started]
 

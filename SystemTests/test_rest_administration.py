@@ -8,7 +8,6 @@ import pytest
 
 from harness import AUTHORIZER, Broker
 from rest_client import TIMEOUT_SECONDS, Rest, basic, eventually
-from scripts.busy_machine import CALM_QUORUM
 from scripts.group_offsets import commit_offsets
 from test_quorum import NODES, free_port
 
@@ -204,7 +203,6 @@ def secured_cluster(system):
     ports = {node: free_port() for node in NODES}
     common = {
         **SECURED,
-        **CALM_QUORUM,
         "controller.quorum.voters": ",".join(f"{node}@127.0.0.1:{port}" for node, port in ports.items()),
         "sasl.mechanism.inter.broker.protocol": "PLAIN",
         "sasl.mechanism.controller.protocol": "PLAIN",

@@ -6,16 +6,11 @@ import pytest
 
 from scripts.namespaces import NOT_PERMITTED
 
-# Fencing and the lag of followers come too late for the script, so only a demotion can let it pass. The
-# other time-outs allow for a machine that runs several tests at once.
+# Fencing and the lag of followers come too late for the script, so only a demotion can let it pass.
 SETTINGS = {
     "broker.session.timeout.ms": 600_000,
     "replica.lag.time.max.ms": 600_000,
     "dmq.broker.probation.ms": 2000,
-    "dmq.broker.silence.timeout.ms": 3000,
-    "dmq.disk.timeout.ms": 3_600_000,
-    "controller.quorum.fetch.timeout.ms": 2000,
-    "controller.quorum.request.timeout.ms": 2000,
 }
 RELEASE = pytest.mark.release
 

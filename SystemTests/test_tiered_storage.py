@@ -15,7 +15,6 @@ from confluent_kafka.admin import AdminClient, OffsetSpec
 from harness import ROOT, Broker
 from object_stores import BUCKET, SECRET, Response, S3Server, StoredObject, error
 from rest_client import TIMEOUT_SECONDS, Rest, eventually
-from scripts.busy_machine import CALM_QUORUM
 from scripts.group_offsets import commit_offsets, fetch_offsets
 from scripts.ports import free_port
 
@@ -50,7 +49,6 @@ class Cluster:
         for node, address in addresses.items():
             own = {
                 **QUICK,
-                **CALM_QUORUM,
                 **voters,
                 "node.id": node,
                 "listeners": f"PLAINTEXT://{address}",

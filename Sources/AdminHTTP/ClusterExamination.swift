@@ -54,10 +54,19 @@ struct ClusterExamination {
         let unreadable = UnreadableSettingsField.text(
             in: (try? call.ask(question, version: 4))?.unknownTaggedFields ?? [])
         if let finding = Finding.ofUnreadableSettings(unreadable) { facts.blockers.append(finding) }
+        facts.blockers += try Self.queues(call, except: found.missing + unreachable)
         facts.integrity = try ScrubEndpoints.ask(.describe, except: found.missing + unreachable, call).reports
         let damaged = facts.integrity.flatMap(\.damage).map(\.partition.topic)
         let visible = try call.describable(topics: Array(survey.topics) + damaged)
         diagnosis = Diagnosis(facts) { visible.contains($0) }
+    }
+
+    private static func queues(_ call: Call, except absent: [Int32]) throws(RequestRefusal) -> [Finding] {
+        guard try call.node().hasTopic(.shareGroupState) else { return [] }
+        let request = ListGroupsRequest.forQueueProblems
+        let others = try call.askOthers(version: 5) { absent.contains($0) ? nil : request }
+        let responses = try [call.ask(request, version: 5)] + others.answers.map(\.response)
+        return Finding.ofQueues(responses.flatMap(\.queueProblems))
     }
 
     // MARK: Contacts

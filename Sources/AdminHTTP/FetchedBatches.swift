@@ -8,6 +8,8 @@ struct FetchedBatches {
     /// Where the next fetch goes on.
     private(set) var nextOffset: Offset
     private(set) var readCount = 0
+    /// The producer of the last of `records`.
+    private(set) var lastProducer = ProducerID.none
 
     /// What the records of one batch may take decompressed, in bytes: what an answer has comes on top.
     private static let decompressedByteCount = 32 << 20
@@ -47,7 +49,10 @@ struct FetchedBatches {
                         }
                         let record = Record(view)
                         readCount += 1
-                        if isWanted(record) { records.append(record) }
+                        if isWanted(record) {
+                            records.append(record)
+                            lastProducer = header.producerID
+                        }
                         nextOffset = view.offset + 1
                     }
                 }

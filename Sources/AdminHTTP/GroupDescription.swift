@@ -1,3 +1,4 @@
+internal import Broker
 internal import KafkaProtocol
 internal import RecordFormat
 
@@ -151,8 +152,7 @@ struct GroupDescription {
 extension Call {
     /// Asks this node, and all others if it does not coordinate the group.
     /// - Parameter code: finds the group's error in a response.
-    /// - Returns: the response of the coordinator; this node's if no broker coordinates the group, as before
-    ///   the first one.
+    /// - Returns: the response of the coordinator; this node's before the cluster's first group.
     func askCoordinator<Request: RequestMessage>(
         of id: String, _ request: Request, version: Int16, code: (Request.Response) -> ErrorCode?
     ) throws(RequestRefusal) -> Request.Response {
@@ -167,6 +167,10 @@ extension Call {
             throw .unavailable(
                 "The broker that keeps group \(id) does not answer.",
                 hint: "Look after the brokers that are away (\(names)), then ask again.")
+        }
+        if try node().hasTopic(.consumerOffsets) {
+            throw RequestRefusal(
+                .coordinatorNotAvailable, "its coordinator is changing", subject: "group \(id)")
         }
         return own
     }

@@ -62,6 +62,7 @@ extension RequestRefusal {
                 .notEnoughReplicas, .notEnoughReplicasAfterAppend, .coordinatorNotAvailable,
                 .coordinatorLoadInProgress, .notCoordinator, .brokerNotAvailable, .requestTimedOut,
                 .fencedLeaderEpoch, .unknownLeaderEpoch, .replicaNotAvailable,
+                .shareSessionLimitReached,
             ]
         ),
     ]
@@ -92,6 +93,9 @@ extension RequestRefusal {
                 : "Change what the message names, then try again."
         }
     }
+
+    /// Whether it stands for this error of Kafka's protocol.
+    func has(_ error: ErrorCode) -> Bool { code == error.name.lowercased() }
 
     /// A request was sent, and its response has not come.
     static func unanswered(_ key: APIKey, _ message: String, hint: String) -> RequestRefusal {

@@ -33,6 +33,8 @@ public struct BrokerState: Sendable {
     public var isDemoted = false
     /// The broker keeps its replicas, and gets no more.
     public var isCordoned = false
+    /// A user has moved replicas off it. It gets others only to heal or drain, and as the last choice.
+    public var isRelieved = false
     public var drain: Drain?
     /// The previous plan had the broker in `Plan.filling`, also if another controller made that plan.
     public var isFilling = false

@@ -14,6 +14,8 @@ public final class BackupRun {
     private let folder: BackupFolder
     private let observer: CopyObserver
     private let brokerCount: Int
+    /// The number of replicas that moving partitions will have. They have the old and the new ones meanwhile.
+    private var moves: [TopicPartition: Int] = [:]
     private var content: BackupContent
     /// The selected topics that exist, and the committed offsets in them.
     private var topics: [TopicDescription] = []
@@ -50,6 +52,9 @@ public final class BackupRun {
         // Before the folder is created.
         let cluster = try await Admin(sharingTimeoutOf: client).describeCluster(includesFenced: true)
         brokerCount = cluster.brokers.count
+        for move in (try? await Admin(sharingTimeoutOf: client).listReassignments()) ?? [] {
+            moves[move.partition] = move.replicas.count - move.removing.count
+        }
         folder = try BackupFolder(writing: path, store, warn: observer.warn)
         content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
         earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
@@ -193,8 +198,11 @@ public final class BackupRun {
                 content.commits.removeAll { $0.partition.topic == topic.name }
             }
             content.topics[place].missingSince = nil
-            content.topics[place].replicationFactor =
-                brokerCount == 1 ? nil : topic.partitions.map(\.replicas.count).max()
+            let factor = topic.partitions.map { partition in
+                let move = moves[TopicPartition(topic: topic.name, partition: partition.partition)]
+                return move ?? partition.replicas.count
+            }.max()
+            content.topics[place].replicationFactor = brokerCount == 1 && factor == 1 ? nil : factor
             while content.topics[place].partitions.count < topic.partitions.count {
                 let number = Int32(content.topics[place].partitions.count)
                 content.topics[place].partitions.append(

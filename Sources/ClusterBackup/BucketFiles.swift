@@ -12,6 +12,8 @@ final class BucketFiles: BackupFiles {
     private let lock: BucketLock?
     /// By the name of their file; nil until they are listed.
     private var listed: [String: [Range<Int64>]]?
+    /// The sizes of the files that were copied whole from a folder.
+    private var wholeFiles: [String: Int64] = [:]
     /// What all writers have not uploaded yet.
     fileprivate var bufferedByteCount = 0
 
@@ -31,6 +33,13 @@ final class BucketFiles: BackupFiles {
                     "\(store.url) has other objects; use a new prefix, such as \(store.url)/backups/daily"
                 )
             }
+        }
+        // Pieces would lie below the names of its files, which MinIO does not list and no folder can hold.
+        if try store.list(prefix: "records/", continuation: nil).objects.contains(where: {
+            $0.key.hasSuffix(".log")
+        }) {
+            throw CommandFailure(
+                "\(store.url) is a copy of a backup folder, and can only be restored; use a new prefix")
         }
         self.store = store
         lock = try BucketLock(store, clock: SystemClock())
@@ -66,7 +75,9 @@ final class BucketFiles: BackupFiles {
     private func pieces() throws -> [String: [Range<Int64>]] {
         if let listed { return listed }
         var found: [String: [Range<Int64>]] = [:]
-        for key in try names(prefix: "records/") {
+        for object in try store.listAll(prefix: "records/") {
+            let key = object.key
+            if key.hasSuffix(".log") { wholeFiles[key] = object.byteCount }
             guard let slash = key.lastIndex(of: "/") else { continue }
             let bounds = key[slash...].dropFirst().split(separator: "-").compactMap { Int64($0) }
             guard bounds.count == 2, bounds[0] < bounds[1] else { continue }
@@ -80,6 +91,9 @@ final class BucketFiles: BackupFiles {
         // The last upload of a run that was killed can arrive after the next run has cleaned up. So pieces
         // count only if they form a chain that ends with the valid bytes.
         let all = (try pieces()[file.name] ?? []).sorted { $0.lowerBound < $1.lowerBound }
+        if wholeFiles[file.name] ?? -1 >= file.valid.upperBound {
+            return ObjectReader(store, [.init(key: file.name, positions: 0..<file.valid.upperBound)])
+        }
         var byEnd: [Int64: Range<Int64>] = [:]
         for piece in all where piece.contains(file.valid.lowerBound) || byEnd[piece.lowerBound] != nil {
             byEnd[piece.upperBound] = piece

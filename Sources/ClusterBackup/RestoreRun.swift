@@ -162,6 +162,7 @@ public final class RestoreRun {
     {
         var commits: [TopicPartition: Set<Offset>] = [:]
         for commit in content.commits { commits[commit.partition, default: []].insert(commit.offset) }
+        var pace = try await UploadPace(isOpen ? topics : [], client, warn: observer.warn)
         let (decompressor, compressor) = (Decompressor(), Compressor())
         var rest = topics.flatMap { topic in topic.partitions.map { (topic, $0) } }[...]
         while !rest.isEmpty {
@@ -189,7 +190,7 @@ public final class RestoreRun {
                     place, file, end: ends[place] ?? .zero, commits: commits[place] ?? [], producerID,
                     decompressor, compressor)
             }
-            try await write(restores, &progress)
+            try await write(restores, &pace, &progress)
         }
     }
 
@@ -213,7 +214,9 @@ public final class RestoreRun {
         return writers
     }
 
-    private func write(_ restores: [PartitionRestore], _ progress: inout CopyProgress) async throws {
+    private func write(
+        _ restores: [PartitionRestore], _ pace: inout UploadPace, _ progress: inout CopyProgress
+    ) async throws {
         var open = restores
         var configuration = ProducerConfiguration()
         configuration.batchByteCount = 1 << 20
@@ -229,11 +232,13 @@ public final class RestoreRun {
                 }
                 left.append(partition)
                 let place = partition.partition
+                try await pace.makeRoom(for: batch.bytes.byteCount, in: place.topic)
                 try await producer.enqueue(batch: batch.bytes, batch.header, to: place) { result in
                     guard let text = Self.failure(result, place, start: batch.start) else { return }
                     failure.withLock { $0 = $0 ?? text }
                 }
                 progress.add(records: Int64(batch.header.recordCount), bytes: batch.bytes.byteCount)
+                try await pace.add(batch.bytes.byteCount)
                 if let text = failure.withLock({ $0 }) { throw CommandFailure(text) }
             }
             open = left

@@ -9,7 +9,7 @@ struct RestoreTarget {
     static let minimumSetting = "min.insync.replicas"
 
     let clusterID: String
-    /// Brokers that are online; at least 1.
+    /// Brokers that are registered, also those that restart just now; at least 1.
     let brokerCount: Int
     /// The settings of topics that limit timestamps; Kafka before 3.6 has another one.
     let timestampLimits: [String]
@@ -18,7 +18,7 @@ struct RestoreTarget {
     let hasTieredStorage: Bool
 
     init(_ admin: Admin) async throws {
-        let cluster = try await admin.describeCluster()
+        let cluster = try await admin.describeCluster(includesFenced: true)
         let online = cluster.brokers.filter { !$0.isFenced }
         guard let broker = online.first else { throw CommandFailure("the cluster has no broker") }
         let limits = ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"]
@@ -31,7 +31,7 @@ struct RestoreTarget {
         hasTieredStorage = isEnabled ?? known.contains { $0.name == url && $0.value != nil }
         let hasLimits = brokerLimits.allSatisfy { name in known.contains { $0.name == name } }
         clusterID = cluster.clusterID
-        brokerCount = online.count
+        brokerCount = cluster.brokers.count
         timestampLimits = hasLimits ? limits : ["message.timestamp.difference.max.ms"]
         minimumInSyncReplicas = known.first { $0.name == Self.minimumSetting }?.value
     }
@@ -66,7 +66,13 @@ struct RestoreTarget {
             do {
                 let present = try await admin.offsets(of: group, isShareGroup: isShared)
                 var offsets: [TopicPartition: GroupOffset] = [:]
-                for commit in commits where present[commit.partition] == nil {
+                // A share group begins at 0 by itself in a topic that is created again.
+                for commit in commits {
+                    if let own = present[commit.partition]?.offset,
+                        !isShared || own > .zero || own == commit.offset
+                    {
+                        continue
+                    }
                     offsets[commit.partition] = GroupOffset(offset: commit.offset, metadata: commit.metadata)
                 }
                 if offsets.isEmpty { continue }

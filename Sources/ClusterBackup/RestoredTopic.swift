@@ -47,6 +47,18 @@ struct RestoredTopic {
         ] + timestampLimits.map { ($0, "\(Int64.max)") }
     }
 
+    /// A tiered topic may be larger than the disks, so it uploads and evicts while it is restored.
+    private var tieringSettings: [(name: String, value: String)] {
+        let names = [
+            TopicSettings.remoteStorageEnable.name, "local.retention.ms", "local.retention.bytes",
+            "segment.bytes",
+        ]
+        guard topic.isTiered, !topic.isOn("remote.log.copy.disable") else { return [] }
+        return topic.settings.filter { names.contains($0.name) }.map { ($0.name, $0.value) } + [
+            ("file.delete.delay.ms", "1000")
+        ]
+    }
+
     /// Creates the topic if it is missing.
     /// - Parameter ends: the end offsets of its partitions, nil if it does not exist.
     func prepare(_ ends: [Offset]?, _ target: RestoreTarget, warn: (String) -> Void) async throws -> State {
@@ -54,7 +66,8 @@ struct RestoredTopic {
         guard let ends else {
             try await target.createTopic(
                 topic.name, partitionCount: Int32(topic.partitions.count),
-                replicationFactor: topic.replicationFactor, settings: temporary, admin, warn: warn)
+                replicationFactor: topic.replicationFactor, settings: temporary + tieringSettings, admin,
+                warn: warn)
             return .open
         }
         let changed = try await changedSettings()
@@ -70,7 +83,8 @@ struct RestoredTopic {
         if isComplete { return .done }
         guard ends.allSatisfy({ $0 == .zero }) else { return .refused("it exists with other records") }
         try await admin.alterSettings(
-            of: .topic(topic.name), temporary.map { ($0.name, ConfigChange.set($0.value)) })
+            of: .topic(topic.name),
+            (temporary + tieringSettings).map { ($0.name, ConfigChange.set($0.value)) })
         return .open
     }
 
@@ -79,7 +93,7 @@ struct RestoredTopic {
         let wanted = Dictionary(
             topic.settings.map { ($0.name, $0.value) }, uniquingKeysWith: { first, _ in first })
         // The broker that is asked may not know of the temporary settings yet.
-        let temporary = Self.temporarySettings(target.timestampLimits).map(\.name)
+        let temporary = (Self.temporarySettings(target.timestampLimits) + tieringSettings).map(\.name)
         var changes = try await Set(changedSettings().keys).union(temporary).filter { wanted[$0] == nil }
             .sorted()
             .map { ($0, ConfigChange.delete) }
@@ -91,5 +105,13 @@ struct RestoredTopic {
         let entries = try await admin.describeSettings(of: .topic(topic.name))
             .filter { $0.source == "DYNAMIC_TOPIC_CONFIG" }
         return Dictionary(entries.map { ($0.name, $0.value ?? "") }, uniquingKeysWith: { first, _ in first })
+    }
+}
+
+extension BackupContent.Topic {
+    var isTiered: Bool { isOn(TopicSettings.remoteStorageEnable.name) }
+
+    fileprivate func isOn(_ name: String) -> Bool {
+        settings.contains { $0.name == name && Bool(settingText: $0.value) == true }
     }
 }

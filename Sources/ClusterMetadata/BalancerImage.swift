@@ -6,6 +6,7 @@
 //   "cluster"     "run"      "plain", or "load" with copies for load  the run has ended
 //   "drains"      broker ID  "any", or the ID of the replacement     the drain has ended
 //   "filling"     broker ID  "true"                                  the broker has its share
+//   "relieved"    broker ID  "true"                                  the broker may be filled
 
 internal import Base
 internal import KafkaProtocol
@@ -33,6 +34,9 @@ public struct BalancerImage: Equatable, Sendable {
     public var drains: [Int32: Drain] = [:]
     /// The brokers that are getting their share of replicas.
     public var filling: Set<Int32> = []
+    /// The brokers that users have moved replicas off. They may be about to be removed, so they are not
+    /// filled.
+    public var relieved: Set<Int32> = []
 
     static let resourceType: Int8 = 101
 
@@ -46,6 +50,8 @@ public struct BalancerImage: Equatable, Sendable {
         case ("drains", _, let id?): drains[id] = record.value.map { Drain(replacement: Int32($0)) }
         case ("filling", _, let id?):
             if record.value == nil { filling.remove(id) } else { filling.insert(id) }
+        case ("relieved", _, let id?):
+            if record.value == nil { relieved.remove(id) } else { relieved.insert(id) }
         default: break
         }
     }
@@ -67,6 +73,9 @@ public struct BalancerImage: Equatable, Sendable {
         for id in filling.symmetricDifference(old.filling).sorted() {
             add("filling", "\(id)", filling.contains(id) ? "true" : nil)
         }
+        for id in relieved.symmetricDifference(old.relieved).sorted() {
+            add("relieved", "\(id)", relieved.contains(id) ? "true" : nil)
+        }
         return records
     }
 
@@ -77,6 +86,7 @@ public struct BalancerImage: Equatable, Sendable {
             Drain(replacement: drain.replacement.flatMap { isRegistered($0) ? $0 : nil })
         }
         result.filling = filling.filter(isRegistered)
+        result.relieved = relieved.filter(isRegistered)
         return result
     }
 }

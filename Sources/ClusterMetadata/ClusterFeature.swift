@@ -52,6 +52,7 @@ public enum InitialFeatures: Sendable, CaseIterable {
             [
                 MetadataVersion.featureName: MetadataVersion.kafka40.rawValue,
                 ClusterFeature.transactionVersion.rawValue: 2,
+                ClusterFeature.groupVersionName: 1,
                 ClusterFeature.eligibleLeaderReplicasVersion.rawValue: 1,
             ]
         }

@@ -4,6 +4,7 @@
 //   "principal"  such as User:alice
 //   "former"     the former spelling of a certificate's principal, if it has one
 //   "host"       the address from which the user has connected
+//   "mirror"     the mirror that copies the group's settings
 
 internal import KafkaProtocol
 
@@ -13,7 +14,7 @@ public struct DeadLetterAuthor: Equatable, Sendable {
     public let formerPrincipal: String?
     public let host: String
 
-    private static let resourceType: Int8 = 108
+    fileprivate static let resourceType: Int8 = 108
 
     public init(principal: String, formerPrincipal: String?, host: String) {
         self.principal = principal
@@ -28,6 +29,18 @@ public struct DeadLetterAuthor: Equatable, Sendable {
         self.init(principal: principal, formerPrincipal: values["former"], host: values["host"] ?? "")
     }
 
+    /// The form in which mirrors copy it: host, former principal and principal, separated by zero bytes.
+    public var text: String { "\(host)\0\(formerPrincipal ?? "")\0\(principal)" }
+
+    /// Unreadable text becomes a principal without rights.
+    public init(text: String) {
+        let parts = text.utf8.split(separator: 0, omittingEmptySubsequences: false).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+        let known = parts.count == 3 ? parts : ["", "", "unknown"]
+        self.init(principal: known[2], formerPrincipal: known[1].isEmpty ? nil : known[1], host: known[0])
+    }
+
     /// The records that replace or remove the author of a group.
     public static func records(_ author: DeadLetterAuthor?, group: String) -> [MetadataRecord] {
         let values: [(String, String?)] = [
@@ -36,5 +49,22 @@ public struct DeadLetterAuthor: Equatable, Sendable {
         return values.map {
             .configuration(ConfigRecord(resourceType: resourceType, resourceName: group, name: $0, value: $1))
         }
+    }
+}
+
+/// Tells the settings that a mirror has given to a share group from those of this cluster's users.
+public enum MirroredGroup {
+    private static let key = "mirror"
+
+    /// Whether this mirror has copied the settings of the group before.
+    public static func isOwned(_ group: String, by mirror: String, in image: MetadataImage) -> Bool {
+        image.configurations.foreignValues(ofType: DeadLetterAuthor.resourceType, named: group)[key] == mirror
+    }
+
+    /// The record that hands the settings of a group to a mirror.
+    public static func record(_ group: String, mirror: String) -> MetadataRecord {
+        .configuration(
+            ConfigRecord(
+                resourceType: DeadLetterAuthor.resourceType, resourceName: group, name: key, value: mirror))
     }
 }

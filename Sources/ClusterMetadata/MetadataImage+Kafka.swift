@@ -33,9 +33,12 @@ extension MetadataImage {
 }
 
 extension ClusterFeature {
+    /// Kafka serves the consumer protocol (KIP-848) only at level 1 of this feature; dmq always does.
+    public static let groupVersionName = "group.version"
+
     /// Features of Kafka whose levels change nothing in dmq. New Kafka clusters have them on, and Kafka's
     /// controller refuses a broker that does not name them.
     public static let tolerated: [String: ClosedRange<Int16>] = [
-        "group.version": 0...1, "streams.version": 0...1,
+        groupVersionName: 0...1, "streams.version": 0...1,
     ]
 }

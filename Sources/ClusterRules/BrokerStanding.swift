@@ -77,6 +77,10 @@ public struct BrokerStanding: Hashable, Sendable {
     /// Whether a fault lasts.
     public var isFaulty: Bool { entries.contains { $0.phase == .faulty } }
 
+    public var hasStallingDisk: Bool {
+        entries.contains { $0.condition == .slow || $0.condition == .hanging }
+    }
+
     /// Whether the last fault is so recent that another would count as repeated.
     public func remembersFault(now: Timestamp) -> Bool {
         faultCount > 0 && now.rawValue.subtractingSaturated(lastFault.rawValue) < Self.memoryMilliseconds

@@ -9,7 +9,7 @@ extension ClientError {
 }
 
 extension Admin {
-    /// Ends the drain of a broker in the balancer.
+    /// Ends the drain of a broker in the balancer, which may then fill it even if it was emptied by hand.
     /// - Returns: whether there was one. False as well if the caller may not see the balancer.
     public func endDrain(of broker: Int32) async throws(ClientError) -> Bool {
         let status: BalanceStatus
@@ -19,8 +19,10 @@ extension Admin {
             if error.isMissingBalancer || error.code == .clusterAuthorizationFailed { return false }
             throw error
         }
-        guard status.brokers.contains(where: { $0.id == broker && $0.isDraining }) else { return false }
-        _ = try await balance(.endDrain(broker: broker), moveLimit: 0)
-        return true
+        guard let found = status.brokers.first(where: { $0.id == broker }) else { return false }
+        do throws(ClientError) { _ = try await balance(.endDrain(broker: broker), moveLimit: 0) } catch {
+            if found.isDraining { throw error }
+        }
+        return found.isDraining
     }
 }

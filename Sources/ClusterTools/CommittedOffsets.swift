@@ -44,6 +44,18 @@ struct CommittedOffsets {
         }
     }
 
+    /// Removes the leader epochs from offsets whose records will be copied anew, with other epochs. Java's
+    /// consumer would take that for a truncation, and go back.
+    func forgetEpochs(in copied: Range<Offset>, of partition: TopicPartition) async throws {
+        for (group, position) in offsets[partition] ?? []
+        where position.leaderEpoch != .none && copied.contains(position.offset - 1) {
+            let plain = GroupOffset(offset: position.offset, metadata: position.metadata)
+            try await setBack(group, partition) {
+                try await admin.setGroupOffsets(of: group, [partition: plain])
+            }
+        }
+    }
+
     private func setBack(
         _ group: String, _ partition: TopicPartition,
         _ change: () async throws -> [TopicPartition: Result<Void, ClientError>]

@@ -38,7 +38,7 @@ public struct MirrorReversal {
     public func preview(access: [ManageMirrorRequest.Option], report: (Cut) throws -> Void) async throws {
         let topics = try await sharedTopics()
         let known = try await adopt(topics, access, isDryRun: true)
-        _ = try await planCuts(topics, known) { log, offsets in
+        _ = try await planCuts(topics, known) { log, offsets, _ in
             let lost = offsets.clamped(to: log.offsets)
             if !lost.isEmpty { try report(Cut(partition: log.partition, offsets: lost, path: nil)) }
         }
@@ -63,7 +63,8 @@ public struct MirrorReversal {
         }
         try await abortTransactions(in: NameSet(topics.map(\.name)))
         let groups = try await CommittedOffsets(former.client)
-        let orders = try await planCuts(topics, known) { log, offsets in
+        let orders = try await planCuts(topics, known) { log, offsets, cut in
+            try await groups.forgetEpochs(in: cut..<offsets.lowerBound, of: log.partition)
             try await groups.forget(offsets, of: log.partition)
             let lost = offsets.clamped(to: log.offsets)
             if lost.isEmpty { return }
@@ -85,10 +86,12 @@ public struct MirrorReversal {
     }
 
     /// Plans for the topics that an earlier run has not cut.
-    /// - Parameter giveUp: called for each partition with the offsets that only the former source has.
+    /// - Parameter giveUp: called for each partition with the offsets that only the former source has, and
+    ///   the
+    ///   offset from which the partition is copied anew.
     private func planCuts(
         _ topics: [TopicDescription], _ known: MirrorStatus?,
-        giveUp: (StoredBatches, Range<Offset>) async throws -> Void
+        giveUp: (StoredBatches, Range<Offset>, Offset) async throws -> Void
     ) async throws -> [ManageMirrorRequest.Topic] {
         let stages = NameDictionary((known?.topics ?? []).map { ($0.name, $0.stage) }) { first, _ in first }
         let open = topics.filter { topic in
@@ -163,7 +166,7 @@ public struct MirrorReversal {
 
     private func planCut(
         _ topic: TopicDescription, _ logs: (own: [StoredBatches], other: [StoredBatches]),
-        _ sizes: LogSizes, _ giveUp: (StoredBatches, Range<Offset>) async throws -> Void
+        _ sizes: LogSizes, _ giveUp: (StoredBatches, Range<Offset>, Offset) async throws -> Void
     ) async throws -> ManageMirrorRequest.Topic {
         let (own, other) = logs
         let copied = status.topics.first { $0.name == topic.name }?.partitions ?? []
@@ -173,7 +176,7 @@ public struct MirrorReversal {
             let end = log.offsets.upperBound
             var cut = try await log.commonEnd(
                 with: other[index], atMost: index < copied.count ? copied[index].endOffset : .zero)
-            try await giveUp(log, cut..<end)
+            let lost = cut..<end
             // Compaction may have removed earlier values in favour of those that are cut.
             if retention.compacts, log.offsets.overlaps(cut..<end) { cut = .zero }
             // Records that only the former source has deleted would be missing after the next promotion.
@@ -184,6 +187,7 @@ public struct MirrorReversal {
                 }
                 if !isExpired { cut = .zero }
             }
+            try await giveUp(log, lost, cut)
             order.cutOffsets.append(cut.rawValue)
             order.endOffsets.append(end.rawValue)
         }

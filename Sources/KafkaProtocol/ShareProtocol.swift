@@ -1,3 +1,5 @@
+public import RecordFormat
+
 /// What a share consumer says about a record (KIP-932). Raw values are those of the protocol.
 public enum AcknowledgeType: Int8, Sendable {
     /// The offset has no record, for instance after compaction.
@@ -32,7 +34,20 @@ public enum QueueHeader {
     public static let group = deadLetterPrefix + "group"
     public static let deliveryCount = deadLetterPrefix + "delivery.count"
     public static let message = deadLetterPrefix + "message"
+    /// In a dead letter without a copy: the `identity` of the original.
+    public static let original = deadLetterPrefix + "dmq.original"
+
+    /// Tells a record from another that gets its offset after a restore, an unclean election or the
+    /// re-creation of its topic. It is no hash, because readers of dead letters could guess short values from
+    /// one.
+    public static func identity(of record: Record, producer: ProducerID) -> String {
+        let sizes = "\(record.key?.count ?? -1):\(record.value?.count ?? -1)"
+        return "\(record.timestamp.rawValue):\(producer.rawValue):\(sizes)"
+    }
 }
+
+/// The share group with this suffix stores which dead letters of a group were sent back.
+public let redriveGroupSuffix = ".redrive"
 
 /// The records of a share partition by state, which dmq adds to a DescribeShareGroupOffsets response.
 public struct QueueFigures: Hashable, Sendable {
@@ -52,6 +67,14 @@ public struct QueueFigures: Hashable, Sendable {
     public var oldestAgeMilliseconds: Int64 = 0
     /// The key that most blocked records have. Only for callers that may read the topic.
     public var blockingKey: [UInt8]?
+    /// Offsets that retention or trimming has deleted before they were finished, since the group's offset was
+    /// last set.
+    public var expired: Int64 = 0
+    /// Offsets behind the first unfinished record that need no delivery. Backups and mirrors do not carry
+    /// that.
+    public var finishedAhead: Int64 = 0
+    /// What holds the queue up or endangers its records. Only for callers that may see the group's settings.
+    public var problem: String?
 
     public init() {}
 
@@ -61,7 +84,26 @@ public struct QueueFigures: Hashable, Sendable {
         guard let numbers = found, numbers.count >= 7 else { return nil }
         (waiting, inFlight, delayed, dead) = (numbers[0], numbers[1], numbers[2], numbers[3])
         (archiving, blocked, oldestAgeMilliseconds) = (numbers[4], numbers[5], numbers[6])
+        expired = numbers.dropFirst(7).first ?? 0
+        finishedAhead = numbers.dropFirst(8).first ?? 0
+        problem = QueueProblemField.text(in: fields)
         blockingKey = BlockingKeyField.bytes(in: fields)
+    }
+
+    /// The sums over partitions, with the greatest age and the first problem.
+    public init(adding all: some Sequence<QueueFigures>) {
+        for figures in all {
+            waiting &+= figures.waiting
+            inFlight &+= figures.inFlight
+            delayed &+= figures.delayed
+            dead &+= figures.dead
+            archiving &+= figures.archiving
+            blocked &+= figures.blocked
+            expired &+= figures.expired
+            finishedAhead &+= figures.finishedAhead
+            oldestAgeMilliseconds = max(oldestAgeMilliseconds, figures.oldestAgeMilliseconds)
+            problem = problem ?? figures.problem
+        }
     }
 
     /// The number of unfinished records (KIP-1226).
@@ -69,9 +111,31 @@ public struct QueueFigures: Hashable, Sendable {
 
     /// For a partition in a response.
     public var fields: [UnknownTaggedField] {
-        let numbers = [waiting, inFlight, delayed, dead, archiving, blocked, oldestAgeMilliseconds]
+        let numbers = [
+            waiting, inFlight, delayed, dead, archiving, blocked, oldestAgeMilliseconds, expired,
+            finishedAhead,
+        ]
         var fields = [QueueFiguresField.make(numbers: numbers)]
         if let blockingKey { fields.append(BlockingKeyField.make(bytes: blockingKey)) }
+        if let problem { fields.append(QueueProblemField.make(text: problem)) }
         return fields
+    }
+}
+
+extension ListGroupsRequest {
+    /// Asks a broker of dmq what is wrong with the share groups that it coordinates.
+    public static var forQueueProblems: ListGroupsRequest {
+        var request = ListGroupsRequest(typesFilter: ["share"])
+        request.unknownTaggedFields = [QueueProblemQuestionField.make()]
+        return request
+    }
+}
+
+extension ListGroupsResponse {
+    /// The answer to `ListGroupsRequest.forQueueProblems`.
+    public var queueProblems: [(group: String, problem: String)] {
+        groups.compactMap { group in
+            QueueProblemField.text(in: group.unknownTaggedFields).map { (group.groupID, $0) }
+        }
     }
 }

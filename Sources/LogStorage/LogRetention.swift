@@ -80,10 +80,14 @@ extension PartitionLog {
             var known: [LogRetention.Segment] = []
             known.reserveCapacity(sealed.count)
             for (index, segment) in sealed.enumerated() {
+                var newest = try newestMilliseconds(of: segment)
+                // The bucket keeps these records, so a timestamp in the future must not fill the disk
+                // (KAFKA-20609).
+                if isTiered, newest > now.rawValue { newest = segments[index + 1].createdMilliseconds }
                 known.append(
                     LogRetention.Segment(
                         baseOffset: segment.baseOffset, endOffset: segments[index + 1].baseOffset,
-                        byteCount: segment.byteCount, newestMilliseconds: try newestMilliseconds(of: segment))
+                        byteCount: segment.byteCount, newestMilliseconds: newest)
                 )
             }
             let count = LogRetention.deletableCount(

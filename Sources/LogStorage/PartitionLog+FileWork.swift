@@ -42,7 +42,7 @@ extension PartitionLog {
     }
 
     /// Blocks until the log's jobs have ended.
-    func finishFileWork() {
+    public func finishFileWork() {
         if hasFileWork { fileWork.worker?.finishJobs(of: self) }
     }
 

@@ -3,7 +3,7 @@ internal import ClusterMetadata
 public import KafkaProtocol
 internal import RecordFormat
 
-/// The committed offsets of a group at the source.
+/// The committed offsets of a consumer group at the source, or the start offsets of a share group.
 public struct SourceGroup: Sendable {
     struct Position: Equatable {
         var offset: Offset
@@ -20,6 +20,25 @@ public struct SourceGroup: Sendable {
     /// By topic.
     private(set) var topicErrors: NameDictionary<ErrorCode> = [:]
     private(set) var positions: [Entry] = []
+    /// The topics of a share group, also those in which it has not begun; nil for a consumer group.
+    public private(set) var sharedTopics: [String]?
+    /// See `QueueFigures.finishedAhead`.
+    public private(set) var finishedAhead: Int64 = 0
+
+    /// The share groups of a response.
+    public static func all(in response: DescribeShareGroupOffsetsResponse) -> [SourceGroup] {
+        response.groups.map { described in
+            var group = SourceGroup(name: described.groupID, error: described.errorCode)
+            group.sharedTopics = described.topics.map(\.topicName)
+            for topic in described.topics {
+                for part in topic.partitions {
+                    group.add(topic.topicName, part.partitionIndex, part.startOffset, nil, part.errorCode)
+                    group.finishedAhead &+= QueueFigures(part.unknownTaggedFields)?.finishedAhead ?? 0
+                }
+            }
+            return group
+        }
+    }
 
     /// The groups of a response.
     /// - Parameter single: the group of a request before version 8.
@@ -163,7 +182,10 @@ public struct GroupOffsetPlan: Sendable {
                     offset: offset, metadata: position.metadata, mayRewind: hasMoved && before != nil))
         }
         if idle.isMirrored { round.groupCount += 1 }
-        if !commits.isEmpty { round.commits.append(.init(groupID: group.name, commits: commits)) }
+        if !commits.isEmpty {
+            round.commits.append(
+                .init(groupID: group.name, commits: commits, isShared: group.sharedTopics != nil))
+        }
         return idle.until > now ? idle : nil
     }
 
@@ -190,21 +212,25 @@ extension MirrorProgressRequest.Commit {
     /// Offsets of a group without members expire, so they are committed again after this time.
     private static let freshMilliseconds: Int64 = 3_600_000
 
-    /// Whether the group has this offset here already, and will keep it.
-    public func isStored(as present: OffsetFetchResponse.OffsetFetchResponsePartitions, now: Int64) -> Bool {
-        offset == present.committedOffset && metadata ?? "" == present.metadata ?? ""
-            && now - Self.freshMilliseconds < CommitTime.read(present.unknownTaggedFields) ?? 0
+    /// Whether the group has this offset here already, and will keep it. A commit from before a reversal does
+    /// not count, because its leader epoch may be gone with the records that were copied anew.
+    public func isStored(
+        as present: OffsetFetchResponse.OffsetFetchResponsePartitions, followingSince: Int64, now: Int64
+    ) -> Bool {
+        let time = CommitTime.read(present.unknownTaggedFields) ?? 0
+        return offset == present.committedOffset && metadata ?? "" == present.metadata ?? ""
+            && now - Self.freshMilliseconds < time
+            && (time >= followingSince || present.committedLeaderEpoch == .none)
     }
 
     /// Whether the coordinator replaces an offset that the group has here. A greater one stays if a consumer
     /// has committed it since the topic began to follow, and the group stands still at the source: it may
-    /// have moved to this cluster. Unlike the mirror, consumers commit leader epochs.
+    /// have moved to this cluster.
     public func replaces(_ present: OffsetFetchResponse.OffsetFetchResponsePartitions, followingSince: Int64)
         -> Bool
     {
-        if offset >= present.committedOffset || mayRewind || present.committedLeaderEpoch == .none {
-            return true
-        }
-        return (CommitTime.read(present.unknownTaggedFields) ?? 0) < followingSince
+        let fields = present.unknownTaggedFields
+        return offset >= present.committedOffset || mayRewind || MirroredCommitField.isPresent(in: fields)
+            || (CommitTime.read(fields) ?? 0) < followingSince
     }
 }

@@ -17,14 +17,15 @@ public struct TopicPlan: Sendable {
     private static let essentialSettings = [
         "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms",
         "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
+        "message.timestamp.before.max.ms", "message.timestamp.after.max.ms", "compression.type",
     ]
     /// Settings about replicas, durability and tiering are missing here: each cluster has its own.
     public static let followedSettings =
         essentialSettings + [
             "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes",
-            "min.cleanable.dirty.ratio", "compression.type", "compression.gzip.level",
+            "min.cleanable.dirty.ratio", "compression.gzip.level",
             "compression.lz4.level",
-            "compression.zstd.level", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+            "compression.zstd.level", "errors.deadletterqueue.group.enable",
         ]
     /// A new topic gets these if the source does not tell its own. The copy's log start still follows.
     private static let keepingSettings = [
@@ -34,6 +35,7 @@ public struct TopicPlan: Sendable {
     public static let warningPrefix = "warning: "
     /// `configSource` of a value that is set for the topic.
     private static let topicSource: Int8 = 1
+    private static let groupSource: Int8 = 8
 
     public init(_ view: MirrorView) { self.view = view }
 
@@ -61,7 +63,10 @@ public struct TopicPlan: Sendable {
         if settings == nil {
             notes.append("the source does not tell settings; topics keep all records that it has")
         }
-        let results = NameDictionary((settings?.results ?? []).map { ($0.resourceName, $0) }) { first, _ in
+        let ofTopics = settings?.results.filter {
+            $0.resourceType != ConfigurationResourceType.group.rawValue
+        }
+        let results = NameDictionary((ofTopics ?? []).map { ($0.resourceName, $0) }) { first, _ in
             first
         }
         var (taken, unread): ([String], [String]) = ([], [])
@@ -121,6 +126,60 @@ public struct TopicPlan: Sendable {
             if wanted != present[setting.name] { changes.append(.init(name: setting.name, value: wanted)) }
         }
         return changes
+    }
+
+    /// Adds the changes to the settings of share groups.
+    /// - Parameters:
+    ///   - known: the names of the settings that this cluster has.
+    ///   - refusal: why this cluster does not accept a setting with a value; nil if it does.
+    public mutating func addQueues(
+        _ settings: DescribeConfigsResponse, known: [String], _ metadata: MetadataImage,
+        refusal: (String, String) -> String?
+    ) {
+        var (unread, foreign): ([String], [String]) = ([], [])
+        for result in settings.results where result.resourceType == ConfigurationResourceType.group.rawValue {
+            let name = result.resourceName
+            if result.errorCode != .none {
+                unread.append("\(name) (\(result.errorCode.name))")
+                continue
+            }
+            let present = metadata.configurations[ConfigurationResource(.group, name)]
+            var change = UpdateMirrorRequest.Group(
+                name: name, author: DeadLetterAuthorField.text(in: result.unknownTaggedFields))
+            for setting in result.configs where known.contains(setting.name) {
+                let wanted = setting.configSource == Self.groupSource ? setting.value : nil
+                if wanted == present[setting.name] { continue }
+                if let reason = wanted.flatMap({ refusal(setting.name, $0) }) {
+                    problems.append("group \(name): \(reason)")
+                } else {
+                    change.settings.append(.init(name: setting.name, value: wanted))
+                }
+            }
+            if !add(change, hasSettings: !present.isEmpty, metadata) { foreign.append(name) }
+        }
+        for (names, text) in [
+            (unread, "need DescribeConfigs at the source for their settings to follow"),
+            (foreign, "have other settings in this cluster, and keep them"),
+        ] where !names.isEmpty {
+            notes.append("\(Self.warningPrefix)share groups \(text): \(shortList(names, limit: 5))")
+        }
+    }
+
+    /// - Returns: false if the settings belong to a queue of this cluster with the same name.
+    private mutating func add(
+        _ change: UpdateMirrorRequest.Group, hasSettings: Bool, _ metadata: MetadataImage
+    ) -> Bool {
+        var update = view.update([])
+        // After a reversal, the settings here are the originals of those at the source.
+        let mayChange =
+            !hasSettings || view.mirror[.generation] != nil
+            || MirroredGroup.isOwned(change.name, by: update.name, in: metadata)
+        let isEqual =
+            change.settings.isEmpty
+            && change.author.map(DeadLetterAuthor.init) == DeadLetterAuthor(group: change.name, in: metadata)
+        update.groups = [change]
+        if mayChange && !isEqual { updates.append(update) }
+        return mayChange || isEqual
     }
 
     /// The mirror's topics, with those that the plan creates.

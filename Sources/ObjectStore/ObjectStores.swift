@@ -6,17 +6,21 @@ public enum ObjectStores {
     /// The store of `dmq.remote.storage.url`; nil if that is not set. Sends no request and loads no library.
     public static func open(_ settings: SettingValues) throws(ObjectStoreError) -> (any ObjectStore)? {
         guard let url = settings[BrokerSettings.remoteStorageURL], !url.isEmpty else { return nil }
-        return try open(url, settings)
+        return try open(url, settings, outlastsThrottling: false)
     }
 
     /// The store at a URL, with the endpoint and the credentials of `settings`.
-    public static func open(_ url: String, _ settings: SettingValues) throws(ObjectStoreError)
+    /// - Parameter outlastsThrottling: for commands, which cannot try again later as a broker does.
+    public static func open(_ url: String, _ settings: SettingValues, outlastsThrottling: Bool = true)
+        throws(ObjectStoreError)
         -> any ObjectStore
     {
         switch try StoreLocation(url) {
         case .folder(let path): return FolderStore(path: path, fileSystem: PosixFileSystem())
         case .bucket(let name, let prefix):
-            let options = StoreOptions(settings: settings, environment: ProcessEnvironment.all)
+            let options = StoreOptions(
+                settings: settings, environment: ProcessEnvironment.all,
+                outlastsThrottling: outlastsThrottling)
             return try S3Store(S3Address(bucket: name, prefix: prefix, options), options)
         }
     }
@@ -80,6 +84,7 @@ func checkKey(_ key: String) throws(ObjectStoreError) {
 struct StoreOptions {
     let settings: SettingValues
     let environment: [String: String]
+    var outlastsThrottling = false
 
     /// Empty text counts as not set, here and in `variable`.
     func text(_ setting: BrokerSetting<String?>, or variables: String...) -> String? {
@@ -91,6 +96,21 @@ struct StoreOptions {
 
     var region: String {
         text(BrokerSettings.storeRegion, or: "AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1"
+    }
+
+    /// The headers with which uploads ask for server-side encryption.
+    func encryptionHeaders() throws(ObjectStoreError) -> [String: String] {
+        let (header, choice) = ("x-amz-server-side-encryption", settings[BrokerSettings.storeEncryption])
+        var headers = choice == .bucket ? [:] : [header: choice.rawValue]
+        guard let key = text(BrokerSettings.storeEncryptionKey) else { return headers }
+        guard choice == .kms, key.fitsHeader else {
+            throw ObjectStoreError(
+                .refused,
+                "\(BrokerSettings.storeEncryptionKey.name) must be printable ASCII, and needs "
+                    + "\(BrokerSettings.storeEncryption.name)=aws:kms")
+        }
+        headers[header + "-aws-kms-key-id"] = key
+        return headers
     }
 
     /// The host of one of AWS's services in the region.

@@ -16,6 +16,8 @@ struct DelayedRecords {
     private var heaps: [(entries: DeadlineQueue<Entry>, lowestOffset: Int64)] = []
     private(set) var earliestTime = Int64.max
     private(set) var runCount = 0
+    /// The latest time among the runs. After `removeAll` it may be that of a removed run.
+    private(set) var latestTime = Int64.min
 
     mutating func add(_ offsets: Range<Int64>, deliveryCount: Int16, at time: Int64) {
         let index = heaps.lastIndex { $0.entries.count < Self.heapLimit } ?? heaps.count
@@ -25,6 +27,7 @@ struct DelayedRecords {
         heaps[index].entries.add(entry, at: time)
         heaps[index].lowestOffset = min(heaps[index].lowestOffset, entry.offset)
         earliestTime = min(earliestTime, time)
+        latestTime = max(latestTime, time)
         runCount += 1
     }
 
@@ -57,6 +60,7 @@ struct DelayedRecords {
     private mutating func recount() {
         heaps.removeAll { $0.entries.first == nil }
         earliestTime = heaps.compactMap(\.entries.first).min() ?? .max
+        if heaps.isEmpty { latestTime = .min }
         runCount = heaps.reduce(0) { $0 + $1.entries.count }
     }
 }

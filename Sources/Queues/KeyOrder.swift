@@ -35,6 +35,9 @@ struct KeyOrder {
     private var lines: [UInt64: Line] = [:]
     private(set) var blockedCount = 0
 
+    /// About the memory in use, with the free slots of the hash tables.
+    var byteCount: Int { 48 * busyKeys.count + 224 * lines.count + 32 * blockedCount }
+
     /// The key with the longest line.
     var blockingKey: [UInt8]? { lines.values.max { $0.count < $1.count }?.key }
 

@@ -43,6 +43,7 @@ public final class SharePartition {
     public private(set) var nextOffset: Int64
     private var logStartOffset: Int64 = 0
     private var deadCount: Int64
+    private var expiredCount: Int64
 
     /// All records that are blocked, delayed, ready, locked or archiving.
     private var unfinished = OffsetSet()
@@ -69,6 +70,7 @@ public final class SharePartition {
         nextOffset = stored.startOffset >= 0 ? stored.startOffset : initialOffset
         writtenStartOffset = stored.startOffset
         deadCount = stored.deadCount
+        expiredCount = stored.expiredCount
         random = SeededGenerator(seed: seed)
         for run in stored.records.all {
             let count = run.value.deliveryCount
@@ -92,6 +94,11 @@ public final class SharePartition {
     public var readyCount: Int { ready.offsetCount }
     /// The entries that grow as the log is read ahead of deliveries. The caller limits them.
     public var postponedCount: Int { delayed.runCount + keys.blockedCount + ready.runCount }
+    /// About the memory that those entries take, and the part of it that order per key takes.
+    public var postponedByteCount: Int { 32 * (delayed.runCount + ready.runCount) + keys.byteCount }
+    public var keyByteCount: Int { keys.byteCount }
+    /// When the last delayed record is due, on the wall clock.
+    public var latestDeliveryTime: Int64 { delayed.latestTime }
     /// Whether forgetting this object would lose nothing.
     public var isAtRest: Bool { locks.recordCount == 0 && archiving.isEmpty && !hasChanges }
 
@@ -107,6 +114,7 @@ public final class SharePartition {
         figures.inFlight = Int64(locks.recordCount)
         figures.archiving = Int64(archiving.offsetCount)
         figures.dead = deadCount
+        figures.expired = expiredCount
         figures.blockingKey = keys.blockingKey
         return figures
     }
@@ -167,13 +175,19 @@ public final class SharePartition {
         logStartOffset = offset
         if offset <= startOffset { return }
         delayed.removeAll(before: offset)
+        for part in settledAhead.gaps(in: min(nextOffset, offset)..<offset) { countExpired(part) }
         skip(to: offset)
         ready.remove(0..<offset)
         for run in unfinished.runs(in: 0..<offset) {
             for part in locks.byOffset.gaps(in: run.offsets).flatMap(archiving.gaps) {
+                countExpired(part)
                 finish(part, as: .archived, deliveryCount: 0)
             }
         }
+    }
+
+    private func countExpired(_ offsets: Range<Int64>) {
+        expiredCount = expiredCount.addingSaturated(Int64(offsets.count))
     }
 
     // MARK: Time
@@ -200,6 +214,7 @@ public final class SharePartition {
     /// Makes records ready at `time`, unless the log has deleted them.
     func schedule(_ offsets: Range<Int64>, deliveryCount: Int16, at time: Int64, _ now: QueueMoment) {
         if offsets.lowerBound < logStartOffset {
+            countExpired(offsets.clamped(to: 0..<logStartOffset))
             finish(offsets.clamped(to: 0..<logStartOffset), as: .archived, deliveryCount: deliveryCount)
         }
         let kept = offsets.clamped(to: logStartOffset..<Int64.max)
@@ -268,6 +283,7 @@ public final class SharePartition {
     public func beginWrite() -> Write {
         writtenStartOffset = startOffset
         unstored.state.advance(to: startOffset, deadCount: deadCount)
+        unstored.state.expiredCount = expiredCount
         return exchange(&unstored, with: Write())
     }
 

@@ -18,12 +18,17 @@ public struct StoredRecord: Equatable, Sendable {
 
 /// The durable state of a share partition, or a change to it.
 ///
-/// Merging only ever moves a record forward. So a write that arrives late or twice does no harm.
+/// Merging only ever moves a record forward. So a write that arrives late or twice does no harm. The
+/// one exception is the cut of a new `lineage`, which applies once.
 public struct StoredState: Sendable {
     /// All records before it are finished; -1 until the group has begun.
     public private(set) var startOffset: Int64
     /// The number of records that were rejected or ran out of attempts.
     public private(set) var deadCount: Int64
+    /// The number of offsets that the log has deleted before they were finished.
+    public internal(set) var expiredCount: Int64 = 0
+    /// Nil if an administrator, Kafka or an earlier release has made the last change.
+    public var lineage: LogLineage?
     /// Records without an entry have never been delivered.
     public private(set) var records = RunMap<StoredRecord>()
 
@@ -38,6 +43,8 @@ public struct StoredState: Sendable {
     /// Reads the fields of a request, a response or a record. Batches that make no sense are left out.
     public init(_ startOffset: Offset, _ batches: [some ShareStateBatch], _ fields: [UnknownTaggedField]) {
         self.init(startOffset: startOffset.rawValue, deadCount: DeadCountField.read(fields) ?? 0)
+        expiredCount = ExpiredCountField.read(fields) ?? 0
+        lineage = LogLineage(numbers: LogLineageField.numbers(in: fields))
         for batch in batches {
             let (first, last) = (batch.firstOffset.rawValue, batch.lastOffset.rawValue)
             guard first >= 0, first <= last, last < .max, batch.deliveryCount >= 0,
@@ -51,7 +58,21 @@ public struct StoredState: Sendable {
     }
 
     /// The tagged fields that go with the state batches.
-    public var fields: [UnknownTaggedField] { deadCount > 0 ? [DeadCountField.make(deadCount)] : [] }
+    public var fields: [UnknownTaggedField] {
+        var fields = deadCount > 0 ? [DeadCountField.make(deadCount)] : []
+        if expiredCount > 0 { fields.append(ExpiredCountField.make(expiredCount)) }
+        if let lineage { fields.append(LogLineageField.make(numbers: lineage.numbers)) }
+        return fields
+    }
+
+    /// The offset after the last one that the state says anything about.
+    public var endOffset: Int64 { records.all.last?.offsets.upperBound ?? startOffset }
+
+    /// Forgets the records from `offset` on, so that they are delivered as new ones.
+    public mutating func cut(at offset: Int64) {
+        startOffset = min(startOffset, offset)
+        records.remove(offset..<Int64.max)
+    }
 
     /// The state batches from an offset on.
     public func batches<Batch: ShareStateBatch>(from offset: Int64 = 0, limit: Int = .max) -> [Batch] {
@@ -69,11 +90,19 @@ public struct StoredState: Sendable {
     /// Whether `change` has nothing to store.
     public func isUnchanged(by change: StoredState) -> Bool {
         change.records.isEmpty && change.startOffset <= startOffset && change.deadCount <= deadCount
+            && change.expiredCount <= expiredCount && change.lineage?.version ?? 0 <= lineage?.version ?? 0
     }
 
     /// Applies a change. How a record was finished is forgotten, so that all finished records behind a stuck
     /// one form a single run.
     public mutating func merge(_ change: StoredState) {
+        if var next = change.lineage, next.version > lineage?.version ?? 0 {
+            if let offset = next.cutOffset.take() { cut(at: offset) }
+            lineage = next
+        } else if change.lineage == nil, !isUnchanged(by: change) {
+            lineage = nil
+        }
+        expiredCount = max(expiredCount, change.expiredCount)
         advance(to: change.startOffset, deadCount: change.deadCount)
         let finished = StoredRecord(deliveryCount: 1, state: .acknowledged)
         for run in change.records.all { note(run.offsets, run.value.isFinished ? finished : run.value) }

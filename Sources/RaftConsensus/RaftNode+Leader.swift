@@ -31,7 +31,7 @@ extension RaftNode {
         let contact = log.voters.quorum.majorityValue { voter in
             voter.matches(replica) ? .seconds(Int64.max >> 1) : lastContact(voter, leadership)
         }
-        return contact.map { $0 + withBackoff(configuration.checkQuorumTimeout) }
+        return contact.map { $0 + withBackoff(configuration.checkQuorumTimeout) + diskDelay }
     }
 
     private func lastContact(_ voter: Voter, _ leadership: Leadership) -> Duration {

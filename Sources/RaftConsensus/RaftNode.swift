@@ -27,6 +27,9 @@ public struct RaftNode: Sendable {
     public var namesDisksByItself = true
     /// The least factor by which time-outs are lengthened, for a quorum with slower members.
     public var minimumBackoffFactor = 1
+    /// How long a voter's disk may hold up its next message. Time-outs that include a sync last so much
+    /// longer.
+    public var diskDelay = Duration.zero
 
     /// The votes received so far; nil unless the node is prospective or a candidate.
     var ballot: Ballot?
@@ -184,6 +187,10 @@ public struct RaftNode: Sendable {
         // which may start the next such write.
         if case .persisted(let token) = completion, !ignores(.promiseBeforeMessage) {
             effects.persisted(token)
+            // The messages leave only now, and their receivers have to sync too.
+            if diskDelay > .zero, role != .prospective {
+                electionDeadline = max(electionDeadline, now + diskDelay + electionDelay())
+            }
         }
         pass(to: now)
         switch completion {
@@ -213,8 +220,10 @@ public struct RaftNode: Sendable {
         } else {
             if now >= electionDeadline {
                 // If the election state is still being written to disk, postpone the election. Vote requests
-                // could not be sent before that write is complete.
-                if effects.hasPromiseUnderWay {
+                // could not be sent before that write is complete. A follower does not fetch while it syncs,
+                // so the silence is then not the leader's.
+                let isSyncing = diskDelay > .zero && role == .follower && leaderLoss == nil && !log.isSynced
+                if effects.hasPromiseUnderWay || isSyncing {
                     electionDeadline = now + electionDelay()
                 } else {
                     electionTimedOut()

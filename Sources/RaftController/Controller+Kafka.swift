@@ -1,4 +1,5 @@
 public import ClusterMetadata
+internal import ClusterRules
 internal import KafkaProtocol
 internal import RaftConsensus
 
@@ -25,6 +26,13 @@ extension Controller {
 
     /// Refuses a decision that Kafka's nodes would lose, or could not follow.
     func checkFitsKafka<Outcome>(_ decision: Decision<Outcome>) throws(CommandRefusal) {
+        for case .configuration(let setting) in decision.records {
+            // A broker that is stopped just now must be able to start again.
+            guard let problem = KafkaBounds.problem(setting.name, setting.value),
+                let node = kafkaNode ?? image.brokers.sorted.first(where: \.runsKafka)?.id
+            else { continue }
+            throw CommandRefusal(.invalidConfig, "\(problem), and node \(node) was last seen running Kafka")
+        }
         guard decision.raisesKRaftVersion || !decision.records.isEmpty, let node = kafkaNode else { return }
         var changesLevels = decision.raisesKRaftVersion
         for record in decision.records {
@@ -45,16 +53,17 @@ extension RegisterBroker {
 }
 
 extension MetadataImage {
-    /// The brokers whose last registration is Kafka's. Kafka 3 supports older metadata versions than dmq, and
+    var kafkaBrokers: [BrokerImage] { isAdoptedFromKafka ? brokers.sorted.filter(\.runsKafka) : [] }
+}
+
+extension BrokerImage {
+    /// Whether its last registration is Kafka's. Kafka 3 supports older metadata versions than dmq, and
     /// Kafka 4 has features that dmq names only together with its mark.
-    var kafkaBrokers: [BrokerImage] {
-        guard isAdoptedFromKafka else { return [] }
-        return brokers.sorted.filter { broker in
-            let oldest: Int16 = broker.features[MetadataVersion.featureName]?.lowerBound ?? .max
-            if oldest < MetadataVersion.oldest.rawValue { return true }
-            return broker.features[RegisterBroker.ownMark] == nil
-                && ClusterFeature.tolerated.keys.contains { broker.features[$0] != nil }
-        }
+    fileprivate var runsKafka: Bool {
+        let oldest: Int16 = features[MetadataVersion.featureName]?.lowerBound ?? .max
+        if oldest < MetadataVersion.oldest.rawValue { return true }
+        return features[RegisterBroker.ownMark] == nil
+            && ClusterFeature.tolerated.keys.contains { features[$0] != nil }
     }
 }
 

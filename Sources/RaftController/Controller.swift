@@ -227,6 +227,7 @@ public final class Controller {
         var context = DecisionContext(
             nextOffset: quorum.endOffset, now: Timestamp(timeSource.wallClockMilliseconds()),
             policy: policy, kraftVersion: quorum.kraftVersion, generator: generator)
+        context.hasKafkaNode = kafkaNode != nil
         let decision: Decision<Command.Outcome>
         do {
             decision = try command.decide(pendingImage, &context)

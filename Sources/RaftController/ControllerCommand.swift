@@ -127,6 +127,8 @@ public struct DecisionContext {
     public let policy: CommandPolicy
     /// The quorum's kraft.version: 1 if voters have directory IDs, else 0.
     public let kraftVersion: Int16
+    /// Whether Kafka runs a node, so that records of dmq's own cannot be stored.
+    var hasKafkaNode = false
     /// The source of randomness for new IDs and for breaking ties.
     public var generator: SeededGenerator
 

@@ -210,11 +210,13 @@ public struct BucketWriter: Sendable {
     public func run(_ sweep: Sweep, _ keys: PartitionKeys) throws(ObjectStoreError) {
         let manifest = sweep.manifest
         let known = try checkOwnership(manifest, keys)
+        // The periodic sweep finds these objects, if this leader has published again meanwhile.
+        if sweep.isUnpublished, try isBucketAhead(of: manifest, keys, known) { return }
         var newest = manifest
         // The leader may have published again during the grace period.
         if let key = known.last, key > keys.key(ofManifest: manifest) {
             newest = try reader.manifest(of: keys) ?? manifest
-        } else {
+        } else if !sweep.isUnpublished {
             try publish(manifest, keys, over: known)
         }
         for object in try store.segments(keys, below: sweep.endOffset)

@@ -31,8 +31,10 @@ extension RemoteManifest {
         var later = limits.byteCount < 0 ? 0 : local.reduce(tailByteCount) { $0 + $1.byteCount }
         let kept = local.first { segment in
             later -= segment.byteCount
+            // With a timestamp in the future, only the local log knows the segment's age.
+            let newest = segment.newestMilliseconds > now.rawValue ? 0 : segment.newestMilliseconds
             return !limits.deletes(
-                newestMilliseconds: segment.newestMilliseconds, laterByteCount: later, now: now)
+                newestMilliseconds: newest, laterByteCount: later, now: now)
         }
         return kept?.startOffset ?? endOffset
     }
@@ -47,6 +49,9 @@ public struct Sweep: Sendable {
     let manifest: RemoteManifest
     /// Objects from this offset on are not looked at.
     let endOffset: Offset
+
+    /// Whether the bucket may lack the manifest. A full one takes it only after the deletions.
+    public var isUnpublished = false
 
     /// - Parameter isFull: false looks only below the log start offset.
     public init(_ manifest: RemoteManifest, isFull: Bool) {

@@ -118,6 +118,7 @@ public struct TieringMachine: Sendable {
         } else if let manifest {
             if uploaded?.startOffset != manifest.endOffset { uploaded = nil }
             let start = max(manifest.retainedStart(with: tail, policy.retention, now: now), requestedStart)
+            planUnpublishedSweep(manifest, policy, milliseconds)
             due = [sweepStep(policy, milliseconds)]
             if uploaded != nil || start > manifest.startOffset {
                 due.append(commit(RemoteLogChange(startOffset: start, segments: uploaded.map { [$0] } ?? [])))
@@ -196,6 +197,19 @@ public struct TieringMachine: Sendable {
         let age = now.rawValue.subtractingSaturated(tail.active.createdMilliseconds).magnitude
         let isOld = policy.rollMilliseconds >= 0 && age >= policy.rollMilliseconds.magnitude
         return isOld && !tail.active.offsets.isEmpty ? .roll : nil
+    }
+
+    /// A bucket that keeps refusing the manifest may be full, so deleted records leave it without waiting.
+    private mutating func planUnpublishedSweep(
+        _ manifest: RemoteManifest, _ policy: Policy, _ milliseconds: Int64
+    ) {
+        guard plannedSweep == nil, progress[.manifest]?.failureCount ?? 0 > 1,
+            manifest.startIndex > sweptIndex
+        else { return }
+        var sweep = Sweep(manifest, isFull: false)
+        sweep.isUnpublished = true
+        plannedSweep = (sweep, milliseconds.addingSaturated(policy.graceMilliseconds))
+        sweptIndex = manifest.startIndex
     }
 
     private mutating func sweepStep(_ policy: Policy, _ milliseconds: Int64) -> Step? {

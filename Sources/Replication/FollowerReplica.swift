@@ -196,18 +196,23 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     private func appendBatches(_ records: BufferSlice, highWatermark: Offset, logStart: Offset)
         throws(LogError)
     {
-        do {
+        func append() throws(LogError) {
             _ = try log.appendAsFollower(
                 records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced)
-        } catch {
+        }
+        do { try append() } catch {
             guard case .unexpectedOffset(let found, _) = error, found < log.logEndOffset,
                 max(log.logStartOffset, logStart) >= log.logEndOffset
             else { throw error }
             // The leader's log starts inside of a batch, because records were deleted. A log with nothing
             // behind that start begins with the whole batch; its start follows the leader's afterwards.
             try log.truncateFullyAndStart(at: found)
-            _ = try log.appendAsFollower(
-                records, leaderEpoch: leaderEpoch, leaderHighWatermark: highWatermark, durably: isSynced)
+            do { try append() } catch {
+                guard case .awaitsFileWork = error else { throw error }
+                // These records cannot be fetched again: the log now ends below the leader's start.
+                log.finishFileWork()
+                try append()
+            }
         }
     }
 

@@ -21,6 +21,9 @@ public enum SettingsPage {
         Difference(name: "retention.ms", kafka: "604800000", reason: "two weeks survive a holiday"),
         Difference(name: "log.retention.hours", kafka: "168", reason: "two weeks survive a holiday"),
         Difference(
+            name: "group.share.max.record.lock.duration.ms", kafka: "60000",
+            reason: "librdkafka cannot renew a lock, so it must cover the longest job"),
+        Difference(
             name: "controller.quorum.election.timeout.ms", kafka: "1000", reason: "faster elections"),
         Difference(
             name: "controller.quorum.election.backoff.max.ms", kafka: "1000",

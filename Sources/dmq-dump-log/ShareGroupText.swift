@@ -38,6 +38,10 @@ extension InternalTopic {
         var fields: [DumpField] = []
         if let time = RetryTimeField.read(tags) { fields.append(DumpField("retryTime", Timestamp(time))) }
         if let count = DeadCountField.read(tags) { fields.append(DumpField("deadCount", count)) }
+        if let count = ExpiredCountField.read(tags) { fields.append(DumpField("expiredCount", count)) }
+        if let numbers: [Int64] = LogLineageField.numbers(in: tags) {
+            fields.append(DumpField("logLineage", numbers.map { "\($0)" }.joined(separator: ",")))
+        }
         if PartialSnapshotField.isPresent(in: tags) { fields.append(DumpField("partialSnapshot", true)) }
         return fields
     }

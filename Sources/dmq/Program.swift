@@ -29,6 +29,7 @@ enum Program {
     static let commands: [Subcommand] = [
         ServerCommand.command, TopicCommand.command, ProduceCommand.command, ConsumeCommand.command,
         ConfigCommand.command, ClusterCommand.command, BrokerCommand.command, GroupCommand.command,
+        QueueCommand.command,
         QuotaCommand.command, UserCommand.command, TokenCommand.command, AclCommand.command,
         TLSCommand.command, TransactionsCommand.command, LogDirectoriesCommand.command,
         BackupCommand.command, RestoreCommand.command, UpCommand.command, ChaosCommand.command,

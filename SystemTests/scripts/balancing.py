@@ -22,7 +22,6 @@ from pathlib import Path
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from busy_machine import CALM_QUORUM, assignments
 from cluster import Node
 from group_offsets import fetch_offsets
 from kill import free_port
@@ -80,7 +79,7 @@ class Scenario:
         ports = [free_port() for _ in range(4)]
         self.nodes = [Node(options.program, f"{directory}/node", n, ports[:3]) for n in (1, 2, 3)]
         self.nodes.append(Node.joining(options.program, f"{directory}/node", 4, ports[3], ports[0]))
-        settings = options.set + (assignments(CALM_QUORUM) if options.calm else [])
+        settings = options.set
         settings += ["dmq.balancer.lost.broker.ms=5000"] if options.lose else []
         for node in self.nodes:
             node.command += [word for setting in settings for word in ("--set", setting)]
@@ -221,7 +220,6 @@ def main():
     parser.add_argument("--seconds-before", type=float, default=30, help="of load before the broker joins")
     parser.add_argument("--patience", type=float, default=3600, help="seconds for each step")
     parser.add_argument("--lose", action="store_true")
-    parser.add_argument("--calm", action="store_true", help="time-outs of the quorum for a busy machine")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="for all nodes")
     options = parser.parse_args()
     directory = options.directory or tempfile.mkdtemp(prefix="dmq-balancing-")

@@ -7,7 +7,6 @@ import time
 from confluent_kafka import KafkaException, admin
 
 import access
-from busy_machine import CALM_QUORUM, assignments
 from kill import PATIENCE_SECONDS, Broker
 
 
@@ -32,8 +31,7 @@ class Cluster:
 
     With `links` the brokers and their clients reach each other through them."""
 
-    def __init__(self, program, directory, settings, count=1, links=None, replication=ONE_REPLICA,
-                 quorum=assignments(CALM_QUORUM)):
+    def __init__(self, program, directory, settings, count=1, links=None, replication=ONE_REPLICA):
         os.makedirs(directory, exist_ok=True)
         self.brokers = [
             Broker(program, directory if count == 1 else os.path.join(directory, f"{number + 1}"), settings)
@@ -48,7 +46,7 @@ class Cluster:
             voters = ",".join(f"{number + 1}@{broker.bootstrap}" for number, broker in enumerate(self.brokers))
             for number, broker in enumerate(self.brokers):
                 own = [f"node.id={number + 1}", f"controller.quorum.voters={voters}"]
-                for setting in own + replication + quorum:
+                for setting in own + replication:
                     broker.command += ["--set", setting]
         self.bootstrap = ",".join(broker.bootstrap for broker in self.brokers)
 

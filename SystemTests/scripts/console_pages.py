@@ -10,7 +10,6 @@ import time
 import confluent_kafka
 
 from brokers import Cluster, wait_for
-from busy_machine import STEADY_LEADERS, assignments
 from browser import Browser
 from console import GROUP, HOUR, TOPIC, Person, ask, commit, prepare
 from kill import PATIENCE_SECONDS
@@ -156,7 +155,7 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--screenshots", type=pathlib.Path, help="an existing folder for pictures of all pages")
     options = parser.parse_args()
-    settings = ["dmq.lanes=1", "auto.leader.rebalance.enable=false", *assignments(STEADY_LEADERS)]
+    settings = ["dmq.lanes=1", "auto.leader.rebalance.enable=false"]
     cluster = Cluster(options.program, options.directory, settings, 2)
     cluster.log_beside(options.directory)
     cluster.start()

@@ -1,4 +1,4 @@
-"""The queue that test_console.py has prepared, in the web console: console_queues.py HOST:PORT KEY."""
+"""The queue that test_console.py has prepared, in the web console: console_queues.py HOST:PORT [KEY]."""
 
 import sys
 
@@ -6,6 +6,19 @@ from browser import Browser
 from console import Person
 from console_pages import check_looks, visit
 from console_steps import change, go, texts
+
+
+def redrive(address: str) -> None:
+    """The queue jobs has two dead letters."""
+    with Browser() as browser:
+        person = Person(browser, address)
+        browser.look(1440, "light")
+        visit(person, "queues/jobs", "share.delivery.count.limit")
+        change(person, "Redrive", {}, "Sends 2 dead letters back", "Send back")
+        person.sees("2 dead letters sent back")
+        fields = {"Value, with a unit if you like: 7d, 10 GiB": "1m"}
+        change(person, "Change dmq.share.retry.backoff.ms", fields, "60000", "Change the setting")
+        assert browser.faults == [], browser.faults
 
 
 def main(address: str, key: str) -> None:
@@ -20,10 +33,14 @@ def main(address: str, key: str) -> None:
         person.sees("4 dead letters not written yet")
         person.sees(f"The most frequent key is {key}")
         check_looks(person, "queue", None)
+        person.sees("dead letters cannot be written")
         change(person, "Delete group", {}, "10 unfinished records", "Delete group")
         person.sees("There are no queues yet")
         assert browser.faults == [], browser.faults
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2])
+    if len(sys.argv) > 2:
+        main(sys.argv[1], sys.argv[2])
+    else:
+        redrive(sys.argv[1])

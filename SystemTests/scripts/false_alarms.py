@@ -55,7 +55,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=600)
     options = parser.parse_args()
     settings = ["log.retention.check.interval.ms=2000"]
-    cluster = Cluster(options.program, options.directory, settings, 3, replication=[], quorum=[])
+    cluster = Cluster(options.program, options.directory, settings, 3, replication=[])
     cluster.log_beside(options.directory)
     cluster.start()
     try:

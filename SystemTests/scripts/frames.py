@@ -8,9 +8,9 @@ def text_field(value):
     return struct.pack(">h", len(value)) + value.encode()
 
 
-def request(address, key, version, body):
+def request(address, key, version, body, client="test"):
     """Sends a request of Kafka's protocol, and returns the response without its header."""
-    frame = struct.pack(">hhi", key, version, 7) + text_field("test") + body
+    frame = struct.pack(">hhi", key, version, 7) + text_field(client) + body
     host, port = address.split(":")
     with socket.create_connection((host, int(port))) as peer:
         peer.sendall(struct.pack(">i", len(frame)) + frame)

@@ -74,7 +74,7 @@ def main():
     parser.add_argument("--retry-backoff", type=int, help="retry.backoff.ms, instead of librdkafka's 100")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="for all nodes")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, options.set, 3, replication=[], quorum=[])
+    cluster = Cluster(options.program, options.directory, options.set, 3, replication=[])
     cluster.log_beside(options.directory)
     cluster.start()
     cluster.wait_for_brokers()

@@ -18,7 +18,6 @@ import confluent_kafka
 from confluent_kafka import admin
 
 from brokers import Cluster, wait_for
-from busy_machine import STEADY_LEADERS, assignments
 from group_offsets import ask_coordinator, fetch_offsets
 from kill import PATIENCE_SECONDS, free_port
 from replicas import online_count
@@ -205,7 +204,7 @@ def main():
     parser.add_argument("--directory", required=True)
     parser.add_argument("--rewrite", action="store_true")
     options = parser.parse_args()
-    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2", *assignments(STEADY_LEADERS)], 2)
+    cluster = Cluster(options.program, options.directory, ["dmq.lanes=2"], 2)
     for broker in cluster.brokers:
         broker.command[2:4] = [
             "--set", f"listeners=PLAINTEXT://{broker.bootstrap},SSL://127.0.0.1:0",

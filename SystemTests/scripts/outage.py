@@ -11,7 +11,6 @@ from pathlib import Path
 from confluent_kafka import ElectionType, admin
 
 from brokers import Cluster, wait_for
-from busy_machine import STEADY_LEADERS, assignments
 from kill import PATIENCE_SECONDS
 from replicas import TOPIC, Reader, online_count, produce, status
 
@@ -90,7 +89,7 @@ def main():
     parser.add_argument("--directory", required=True)
     options = parser.parse_args()
     cluster = Cluster(
-        options.program, options.directory, ["offsets.topic.num.partitions=1", *assignments(STEADY_LEADERS)], 3, replication=[])
+        options.program, options.directory, ["offsets.topic.num.partitions=1"], 3, replication=[])
     cluster.brokers[0].command += ["--set", "dmq.replica.comparison.timeout.ms=0"]
     cluster.start()
     wait_for("three brokers", lambda: all(online_count(broker) == 3 for broker in cluster.brokers))

@@ -75,7 +75,7 @@ def measure(setup, options):
     """Returns records per second, and of all nodes: CPU seconds, the same with write-back, and peak MiB."""
     with tempfile.TemporaryDirectory(dir=options.directory) as directory:
         settings = [f"dmq.ack.durability={setup.durability}", "dmq.log.level=error", *options.set]
-        cluster = Cluster(setup.program, directory, settings, setup.nodes, replication=[], quorum=[])
+        cluster = Cluster(setup.program, directory, settings, setup.nodes, replication=[])
         cluster.start()
         create(cluster, [TOPIC], 6)
         produce(replace(setup, producers=1), cluster, options.client, options.records // 16)

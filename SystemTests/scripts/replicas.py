@@ -21,13 +21,12 @@ from confluent_kafka import admin
 
 import frames
 from brokers import Cluster, wait_for
-from busy_machine import STEADY_LEADERS, assignments
 from kill import PATIENCE_SECONDS
 
 TOPIC = "near"
 SETTINGS = [
     "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
-    "replica.high.watermark.checkpoint.interval.ms=200", *assignments(STEADY_LEADERS)]
+    "replica.high.watermark.checkpoint.interval.ms=200"]
 RATE = 2_000_000
 DELETE_RECORDS = 21
 RECORD, RECORDS = b"x" * 10_000, 1200

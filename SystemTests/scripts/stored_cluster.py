@@ -21,7 +21,6 @@ import time
 import confluent_kafka
 from confluent_kafka import TopicPartition
 
-from busy_machine import CALM_QUORUM, assignments
 from checks import confluent_admin_client
 from group_offsets import ask_coordinator, commit_offsets
 from kill import NO_RECOVERY, PATIENCE_SECONDS, free_port
@@ -39,7 +38,6 @@ SETTINGS = [
     # The stored records and offsets are older than the default retention times.
     "log.retention.ms=-1",
     "offsets.retention.minutes=1000000",
-    *assignments(CALM_QUORUM),
 ]
 
 

@@ -64,7 +64,9 @@ struct ConsumerGroupTests {
             ).topics.first?.partitions.first?.errorCode
         }
         #expect(try commit(assignment.topicID, 2) == ErrorCode.none)
-        #expect(try commit(assignment.topicID, 1) == .staleMemberEpoch)
+        #expect(try commit(assignment.topicID, 1) == ErrorCode.none)
+        let later = try #require(answer.assignment?.topicPartitions.first { $0.partitions.count == 3 })
+        #expect(try commit(later.topicID, 1) == .staleMemberEpoch)
         #expect(try commit(assignment.topicID, 2, 9) == .unknownTopicOrPartition)
         let strange = TopicID(UniqueID(high: 1, low: 2))
         #expect(try commit(strange, 2) == .unknownTopicID)

@@ -8,12 +8,6 @@ final class ClusterProcesses {
     private var processes: [Int: Process] = [:]
     private var settings: [Int: [String]] = [:]
 
-    /// Other tests share the processors and the disk, which is no reason for an election or a demotion.
-    private static let patience = [
-        "controller.quorum.fetch.timeout.ms=2000", "controller.quorum.election.timeout.ms=1000",
-        "controller.quorum.request.timeout.ms=2000", "dmq.disk.timeout.ms=3600000",
-    ]
-
     /// - Parameters:
     ///   - voters: node IDs of those that keep the metadata from the beginning.
     ///   - others: that follow them.
@@ -59,7 +53,7 @@ final class ClusterProcesses {
         let process = Programs.process(
             Programs.built("dmq"),
             ["server", "--listen", "127.0.0.1:\(port(id))", "--data-dir", directory / "data-\(id)"]
-                + (["node.id=\(id)"] + Self.patience + settings).flatMap { ["--set", $0] })
+                + (["node.id=\(id)"] + settings).flatMap { ["--set", $0] })
         let log = directory / "log-\(id)"
         try Data().write(to: URL(fileURLWithPath: log))
         process.standardOutput = FileHandle.nullDevice

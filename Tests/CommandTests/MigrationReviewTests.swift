@@ -38,6 +38,13 @@ import Testing
         #expect(steps[2].hasSuffix("--set min.insync.replicas=1"))
     }
 
+    @Test("a listener that was added at run time blocks the move")
+    func dynamicListener() {
+        expect("blocker: broker 1: listeners was set at run time") {
+            $0.brokers[0].dynamicNames = ["listeners", "log.retention.ms"]
+        }
+    }
+
     @Test("controllers get the settings of replaced brokers, and replicas are checked to the end")
     func lastSteps() {
         var survey = Self.survey()

@@ -323,6 +323,28 @@ import Testing
         #expect(state(node) == .empty)
     }
 
+    @Test("a commit with an earlier epoch counts for the partitions that the member has held since")
+    func earlierEpoch() throws {
+        let node = try node()
+        var (one, two) = (ConsumerClient("a"), ConsumerClient("b"))
+        try one.enter(node)
+        try two.enter(node)
+        for _ in 0..<3 {
+            try one.beat(node)
+            try two.beat(node)
+        }
+        let members = try #require(node.machine.consumerGroups["group"]).members
+        func commit(_ member: String, in owner: String) throws -> ErrorCode? {
+            let partition = try #require(members[owner]?.assigned.sorted.first?.partitions.first)
+            return node.ask(.commit([("topic", partition, 5)], member: member, generation: 1, version: 9))
+                .commit?.topics[0].partitions[0].errorCode
+        }
+        #expect(members["a"]?.epoch == 2)
+        #expect(try commit("a", in: "a") == ErrorCode.none)
+        #expect(try commit("a", in: "b") == .staleMemberEpoch)
+        #expect(try commit("b", in: "b") == .staleMemberEpoch)
+    }
+
     @Test("offsets are committed and fetched under the member's epoch")
     func offsets() throws {
         let node = try node()

@@ -244,7 +244,7 @@ let moduleRules: [ModuleRule] = [
             "Base", "SystemIO", "RecordFormat", "LogStorage", "Settings", "KafkaProtocol", "Transport",
             "ObjectStore", "RemoteLog",
             "Security", "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Broker",
-            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror",
+            "SimulationKit", "CStableHashing", "SimulationSeeds", "Mirror", "ClusterRules",
         ], system: testing),
     ModuleRule(
         "SimulationTests", level: testLevel,

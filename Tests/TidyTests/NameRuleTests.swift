@@ -28,6 +28,7 @@ private let valuesOfSettings = [
 /// Files and folders in Sources that may have strings as keys, by what these keys are.
 private let otherKeys: [String: [String]] = [
     "names of settings, quotas or features": [
+        "ClusterRules/KafkaBounds.swift",
         "Security/TLS/TLSProperties.swift", "ClusterMetadata/MetadataDelta.swift",
         "RaftController/Commands/AlterClientQuotas.swift",
         "RaftController/Commands/AlterConfigurations.swift", "RaftController/Commands/UpdateFeatures.swift",

@@ -36,6 +36,20 @@ enum QueueEndpoints {
             parameters: [group],
             body: .object(verbs.map { SchemaField($0.name, .list(.text), isOptional: true, "receipts") }),
             answer: .json(.named("Acknowledged")), refusals: [404]),
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/redrive", "redriveDeadLetters",
+            "Sends dead letters back, for a few seconds at most. Make one call at a time.",
+            parameters: [
+                group,
+                .query("limit", .integer(1...Int64(Int32.max)), standard: "1000", "how many letters at most"),
+                SettingEndpoints.preview,
+            ],
+            answer: .json(
+                .object([
+                    SchemaField("sent", .count), SchemaField("skipped", .list(.text), "why, for each letter"),
+                    SchemaField("hasMore", .boolean, "whether the limit or the time has ended the call"),
+                ])), refusals: [404]
+        ) { call throws(RequestRefusal) in try QueueRedrive(call).run() },
     ]
 
     static let schemas: [(String, Schema)] = [
@@ -51,6 +65,8 @@ enum QueueEndpoints {
             .object(
                 summaryFields + [
                     SchemaField("partitions", .list(.named("QueuePartition"))),
+                    SchemaField(
+                        "problem", .orNull(.text), "what holds the queue up, or endangers its records"),
                     SchemaField("members", .list(.named("GroupMember"))),
                     SchemaField(
                         "settings", .orNull(.map(.text)),
@@ -76,6 +92,7 @@ enum QueueEndpoints {
                 SchemaField("dead", .count, "rejected or out of attempts, since the offsets were last set"),
                 SchemaField("archiving", .count, "dead, and their dead letters are not written yet"),
                 SchemaField("blocked", .count, "by an earlier record with the same key"),
+                SchemaField("expired", .count, "deleted by retention or trimming before they were finished"),
                 SchemaField("oldestAgeMs", .count, "of the first unfinished record"),
             ])
         ),
@@ -137,7 +154,7 @@ enum QueueEndpoints {
         {
             if try call.may(.read, topic: topic) { readable.insert(topic) }
         }
-        let settings = try changedSettings(of: id, call)
+        let settings = changedSettings(of: id, call)
         return HTTPAnswer.json { json in
             writeSummary(id, state: group.state, progress, &json)
             json.objects("partitions", progress.entries) { entry, json in
@@ -149,23 +166,18 @@ enum QueueEndpoints {
                 json.field("blockingKey", key.map { String(decoding: $0, as: UTF8.self) })
             }
             json.objects("members", group.members) { GroupEndpoints.write($0, group, &$1) }
+            json.field("problem", settings == nil ? nil : progress.total.problem)
             guard let settings else { return json.nullField("settings") }
             json.object("settings") { json in for (name, value) in settings { json.field(name, value) } }
         }
     }
 
     /// Nil if the caller may not see them.
-    private static func changedSettings(of id: String, _ call: Call) throws(RequestRefusal) -> [(
-        String, String
-    )]? {
-        let (groupResource, groupSource): (Int8, Int8) = (32, 8)
-        let request = DescribeConfigsRequest(resources: [
-            .init(resourceType: groupResource, resourceName: id, configurationKeys: nil)
-        ])
-        guard let result = try call.ask(request, version: 4).results.first, result.errorCode == .none else {
-            return nil
+    private static func changedSettings(of id: String, _ call: Call) -> [(String, String)]? {
+        (try? SettingEndpoints.settings(ofGroup: id, call))?.filter {
+            $0.configSource == SettingEndpoints.groupSource
         }
-        return result.configs.filter { $0.configSource == groupSource }.map { ($0.name, $0.value ?? "") }
+        .map { ($0.name, $0.value ?? "") }
     }
 
     private static func writeSummary(
@@ -186,6 +198,7 @@ enum QueueEndpoints {
             json.field("dead", figures.dead)
             json.field("archiving", figures.archiving)
             json.field("blocked", figures.blocked)
+            json.field("expired", figures.expired)
             json.field("oldestAgeMs", figures.oldestAgeMilliseconds)
         }
     }

@@ -87,10 +87,12 @@ enum RecordEndpoints {
 
     /// Appends records as one batch.
     /// - Returns: the offset of the first, when all in-sync replicas have them.
-    static func append(_ records: [Record], to place: TopicPartition, _ call: Call) throws(RequestRefusal)
+    static func append(
+        _ records: [Record], to place: TopicPartition, codec: CompressionCodec = .none, _ call: Call
+    ) throws(RequestRefusal)
         -> CallStep<Offset>
     {
-        var builder = RecordBatchBuilder()
+        var builder = RecordBatchBuilder(codec: codec)
         for (number, record) in records.enumerated() {
             var placed = record
             placed.offset = Offset(Int64(number))
@@ -176,11 +178,12 @@ enum RecordEndpoints {
     /// Reads batches of one partition from its leader.
     static func fetch(
         _ place: TopicPartition, from begin: Offset, byteCount: Int32, waitMilliseconds: Int32 = 0,
+        isolationLevel: Int8 = committed,
         _ call: Call
     ) throws(RequestRefusal) -> CallStep<Fetched> {
         let request = FetchRequest(
             maxWaitMilliseconds: waitMilliseconds, minBytes: 1, maxBytes: byteCount,
-            isolationLevel: committed, sessionEpoch: -1,
+            isolationLevel: isolationLevel, sessionEpoch: -1,
             topics: [
                 FetchRequest.FetchTopic(
                     topic: place.topic,

@@ -2,11 +2,18 @@ internal import Base
 internal import KafkaProtocol
 internal import Settings
 
-/// Settings of topics and brokers with their sources, and changes to those of topics.
+/// Settings of topics, queues and brokers with their sources, and changes to those of topics and queues.
 enum SettingEndpoints {
     private static let topic = Parameter.path("name", .text, "the topic")
     private static let answer = Endpoint.Content.json(
         .object([SchemaField("settings", .list(.named("Setting")))]))
+    private static let group = Parameter.path("group", .text, "the share group")
+    static let preview = Parameter.query(
+        "preview", .choice(["true", "false"]), standard: "false",
+        "true: checks the change and tells its effect, but changes nothing")
+    private static let values = Schema.map(.orNull(.oneOf([.text, .integer, .boolean])))
+    private static let changes = Endpoint.Content.json(
+        .object([SchemaField("changes", .list(.named("SettingChange")))]))
 
     static let all = [
         Endpoint(
@@ -20,14 +27,21 @@ enum SettingEndpoints {
         Endpoint(
             "POST", "/api/v1/metadata/topics/{name}/settings", "changeTopicSettings",
             "Changes settings of a topic; null gives a setting its default value again.",
-            parameters: [
-                topic,
-                .query(
-                    "preview", .choice(["true", "false"]), standard: "false",
-                    "true: checks the change and tells its effect, but changes nothing"),
-            ], body: .map(.orNull(.oneOf([.text, .integer, .boolean]))),
-            answer: .json(.object([SchemaField("changes", .list(.named("SettingChange")))])),
-            refusals: [404, 429], run: change),
+            parameters: [topic, preview], body: values, answer: changes, refusals: [404, 429]
+        ) { call throws(RequestRefusal) in try change(topicType, call.text("name"), call) },
+        Endpoint(
+            "GET", "/api/v1/queues/{group}/settings", "listQueueSettings",
+            "All settings of a share group, and where their values come from.", parameters: [group],
+            answer: answer
+        ) { call throws(RequestRefusal) in
+            let names = GroupSetting.ofShareGroups.map(\.name)
+            return write(try settings(ofGroup: call.text("group"), call).filter { names.contains($0.name) })
+        },
+        Endpoint(
+            "POST", "/api/v1/queues/{group}/settings", "changeQueueSettings",
+            "Changes settings of a share group; null gives a setting its default value again.",
+            parameters: [group, preview], body: values, answer: changes, refusals: [429]
+        ) { call throws(RequestRefusal) in try change(groupType, call.text("group"), call) },
         Endpoint(
             "GET", "/api/v1/metadata/brokers/{id}/settings", "listBrokerSettings",
             "All settings of a broker, and where their values come from.",
@@ -58,13 +72,16 @@ enum SettingEndpoints {
 
     private static let topicType: Int8 = 2
     static let brokerType: Int8 = 4
+    private static let groupType: Int8 = 32
+    static let groupSource: Int8 = 8
 
     /// How DescribeConfigs numbers where values come from.
     private static let sources: [(number: Int8, name: String)] = [
         (1, "TOPIC"), (2, "BROKER"), (3, "CLUSTER"), (4, "FILE"), (5, "DEFAULT"), (0, "UNKNOWN"),
+        (groupSource, "GROUP"),
     ]
 
-    private typealias Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
+    typealias Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
 
     // MARK: Reading
 
@@ -81,6 +98,10 @@ enum SettingEndpoints {
         guard let result = response.results.first else { return [] }
         try RequestRefusal.check(result.errorCode, result.errorMessage, subject: subject)
         return result.configs
+    }
+
+    static func settings(ofGroup id: String, _ call: Call) throws(RequestRefusal) -> [Entry] {
+        try settings(groupType, id, "group \(id)", call)
     }
 
     /// Only a broker itself knows the settings in its file.
@@ -129,8 +150,10 @@ enum SettingEndpoints {
         static let delete: Int8 = 1
     }
 
-    private static func change(_ call: Call) throws(RequestRefusal) -> HTTPAnswer {
-        let name = call.text("name")
+    private static func change(_ type: Int8, _ name: String, _ call: Call) throws(RequestRefusal)
+        -> HTTPAnswer
+    {
+        let subject = "\(type == groupType ? "group" : "topic") \(name)"
         guard case .object(let fields) = try BodyReader.parse(call.body), !fields.isEmpty else {
             throw .badRequest("The body has no settings.", hint: BodyReader.reference)
         }
@@ -142,15 +165,17 @@ enum SettingEndpoints {
                 wanted += try BodyReader(
                     .object(["settings": .object([setting: value])]), at: "the body",
                     fields: ["settings"]
-                ).settings("settings").map { ($0.name, $0.value) }
+                ).settings("settings").map {
+                    ($0.name, type == groupType ? GroupSetting.stored($0.name, $0.value) : $0.value)
+                }
             }
         }
-        let old = try settings(topicType, name, "topic \(name)", call)
+        let old = try settings(type, name, subject, call)
         let response = try call.ask(
             IncrementalAlterConfigsRequest(
                 resources: [
                     .init(
-                        resourceType: topicType, resourceName: name,
+                        resourceType: type, resourceName: name,
                         configs: wanted.map {
                             .init(
                                 name: $0.name,
@@ -159,7 +184,7 @@ enum SettingEndpoints {
                         })
                 ], validateOnly: call.text("preview") == "true"), version: 1)
         if let result = response.responses.first {
-            try RequestRefusal.check(result.errorCode, result.errorMessage, subject: "topic \(name)")
+            try RequestRefusal.check(result.errorCode, result.errorMessage, subject: subject)
         }
         return HTTPAnswer.json { json in
             json.array("changes") { json in

@@ -99,7 +99,8 @@ enum TransactionEndpoints {
         let (found, missing) = try describe([id], call)
         guard let transaction = found.first else {
             // Before the first transaction no broker is a coordinator.
-            let code: ErrorCode = missing.isEmpty ? .transactionalIDNotFound : .coordinatorNotAvailable
+            let mayExist = try call.node().hasTopic(.transactionState) || !missing.isEmpty
+            let code: ErrorCode = mayExist ? .coordinatorNotAvailable : .transactionalIDNotFound
             throw RequestRefusal(code, nil, subject: "transactional ID \(id)")
         }
         try RequestRefusal.check(transaction.state.errorCode, subject: "transactional ID \(id)")

@@ -38,19 +38,7 @@ struct QueueProgress {
     }
 
     /// The sums over the partitions, with the greatest age.
-    var total: QueueFigures {
-        var total = QueueFigures()
-        for figures in entries.compactMap(\.figures) {
-            total.waiting &+= figures.waiting
-            total.inFlight &+= figures.inFlight
-            total.delayed &+= figures.delayed
-            total.dead &+= figures.dead
-            total.archiving &+= figures.archiving
-            total.blocked &+= figures.blocked
-            total.oldestAgeMilliseconds = max(total.oldestAgeMilliseconds, figures.oldestAgeMilliseconds)
-        }
-        return total
-    }
+    var total: QueueFigures { QueueFigures(adding: entries.compactMap(\.figures)) }
 
     /// The part that is about one topic.
     func limited(to topic: String) -> QueueProgress {

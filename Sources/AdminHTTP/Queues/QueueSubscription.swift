@@ -46,9 +46,12 @@ struct QueueSubscription: Hashable, Sendable {
         // The first look-up in a cluster creates the topic of the coordinators.
         let found = try call.ask(FindCoordinatorRequest(key: id), version: 3)
         try RequestRefusal.check(found.errorCode, subject: "group \(id)")
-        // A heartbeat also makes added partitions begin at their first record.
+        // The question also makes added partitions begin at their first record.
         let entries = try QueueProgress(of: id, call).limited(to: topic).entries
-        if entries.count(where: { $0.startOffset != nil || $0.isMissing }) >= partitionCount { return }
+        if entries.count >= partitionCount { return }
+        // A fetch must not decide where the group begins in a partition that the coordinator has yet to learn
+        // of.
+        if !entries.isEmpty { throw RequestRefusal(.coordinatorLoadInProgress, nil, subject: "group \(id)") }
         let join = ShareGroupHeartbeatRequest(
             groupID: id, memberID: "\(member)", memberEpoch: 0, subscribedTopicNames: [topic])
         let leave = ShareGroupHeartbeatRequest(groupID: id, memberID: "\(member)", memberEpoch: -1)

@@ -69,7 +69,8 @@ enum DiskRelief {
             layout.relocate(partition, replica, from: disk, to: other)
         } else if hindrance(resident, layout) == nil {
             let target = layout.bestTarget(partition, replica) {
-                hasRoom($0) && layout.keepsRackSpread(partition, moving: replica, to: $0)
+                hasRoom($0) && !layout.isBeingEmptied($0)
+                    && layout.keepsRackSpread(partition, moving: replica, to: $0)
             }
             if let target { layout.copy(partition, replica, to: target, .diskSpace) }
         }

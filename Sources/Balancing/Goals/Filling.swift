@@ -17,7 +17,9 @@ struct Filling {
 
     static func plan(_ layout: inout Layout) {
         let share = mean(layout.holders) { Double(layout.replicaCounts[$0]) }
-        let receivers = layout.holders.filter { needsReplicas($0, share: share, layout) }
+        let receivers = layout.holders.filter {
+            !layout.brokers[$0].isRelieved && needsReplicas($0, share: share, layout)
+        }
         layout.plan.filling = []
         if receivers.isEmpty { return }
         let goal = Filling(

@@ -10,7 +10,9 @@ enum RackRepair {
             func isEmptier(_ rack: Int) -> Bool {
                 layout.count(inRack: rack, partition, besides: replica) < crowd
             }
-            func helps(_ broker: Int) -> Bool { isEmptier(layout.brokers[broker].rack) }
+            func helps(_ broker: Int) -> Bool {
+                isEmptier(layout.brokers[broker].rack) && !layout.isBeingEmptied(broker)
+            }
             guard racks.contains(where: isEmptier),
                 layout.holders.contains(where: { helps($0) && !layout.holds($0, partition) })
             else { continue }

@@ -124,6 +124,6 @@ extension Layout.Broker {
         self.init(
             id: state.id, rack: rack, isActive: isActive, isLost: isLost, isDraining: state.drain != nil,
             isOpen: isOpen, acceptsReplicas: isOpen && isActive && !state.isDemoted && hasDirectory,
-            acceptsLeaders: isActive && !state.isDemoted && state.drain == nil)
+            acceptsLeaders: isActive && !state.isDemoted && state.drain == nil, isRelieved: state.isRelieved)
     }
 }

@@ -17,6 +17,7 @@ struct Layout {
         let isOpen: Bool
         let acceptsReplicas: Bool
         let acceptsLeaders: Bool
+        var isRelieved = false
     }
 
     struct Partition {
@@ -117,9 +118,16 @@ struct Layout {
         return count(inRack: new, partition, besides: replica) <= staying
     }
 
+    /// Whether a user seems to be emptying the broker. One that has lost only a few replicas still helps
+    /// racks and disks.
+    func isBeingEmptied(_ broker: Int) -> Bool {
+        brokers[broker].isRelieved
+            && replicaCounts[broker] * holders.count * 4 < holders.map { replicaCounts[$0] }.reduce(0, +) * 3
+    }
+
     /// Whether a replica may be copied to `target` without harm to racks and disks.
     func mayCopy(_ partition: Int, _ replica: Int, to target: Int, diskLimit: Double) -> Bool {
-        brokers[target].acceptsReplicas && !holds(target, partition)
+        brokers[target].acceptsReplicas && !brokers[target].isRelieved && !holds(target, partition)
             && keepsRackSpread(partition, moving: replica, to: target)
             && disks.hasRoom(on: target, for: partitions[partition].byteCount, upTo: diskLimit)
     }
@@ -141,12 +149,13 @@ struct Layout {
     /// The best broker for a replica that has to move: in the rack with the fewest replicas of the partition,
     /// then with the fewest of the topic, then with the fewest in all.
     func bestTarget(_ partition: Int, _ replica: Int, where isAllowed: (Int) -> Bool) -> Int? {
-        var best: (broker: Int, rank: (Int, Int, Int))?
+        var best: (broker: Int, rank: (Int, Int, Int, Int))?
         let topic = partitions[partition].topic
         for broker in holders where !holds(broker, partition) {
             let rack = brokers[broker].rack
             let rank = (
                 count(inRack: rack, partition, besides: replica) + (rack == Self.noRack ? 1 : 0),
+                brokers[broker].isRelieved ? 1 : 0,
                 topicReplicas[topic, broker] ?? 0, replicaCounts[broker]
             )
             if best.map({ rank < $0.rank }) ?? true, isAllowed(broker) { best = (broker, rank) }

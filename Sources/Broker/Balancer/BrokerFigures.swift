@@ -104,6 +104,9 @@ struct BrokerFigures {
         case nil: break
         }
         if survey.avoided.contains(broker.id) { return (.cordoned, "a copy to it has stalled recently") }
+        if broker.isRelieved, probation == nil, !broker.isCordoned {
+            return (.active, "not filled, because replicas were moved off it by hand; --release ends that")
+        }
         return (broker.isCordoned ? .cordoned : isFilling ? .filling : .active, probation)
     }
 

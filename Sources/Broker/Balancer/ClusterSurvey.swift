@@ -66,6 +66,7 @@ struct ClusterSurvey: Sendable {
         state.drain = steering.drains[broker.id].map { drain in
             drain.replacement.map(BrokerState.Drain.to) ?? BrokerState.Drain.toAnyBroker
         }
+        state.isRelieved = steering.relieved.contains(broker.id)
         state.isFilling = steering.filling.contains(broker.id)
         state.hasLoadReport = reports.isCurrent(broker, nodeID: nodeID, now: now)
 

@@ -44,6 +44,7 @@ final class LocalQuorumMember: TimerHandler {
         let links = QuorumLinks(
             core.peers, milliseconds: own.times.request, longestMilliseconds: own.times.longestRequest
         ) { [weak self] id in self?.address(ofController: id) }
+        links.diskDelay = { [weak self] in self?.controller.diskDelay ?? .zero }
         links.notReached = { [weak self] id, address in
             guard let self, id >= 0 else { return }
             let candidates = addresses(ofVoter: id)

@@ -17,6 +17,8 @@ final class DiskTroubleReporter: @unchecked Sendable {
     private let timeout: Duration
     private var monitors: [DiskMonitor] = []
     private var resignations: ResignationPace
+    /// Since when the disk of the metadata log is slow.
+    private var slowSince: Duration?
 
     init(_ core: LaneCore, _ controller: ControllerAccess, threads: DiskThreads) {
         self.core = core
@@ -50,9 +52,13 @@ final class DiskTroubleReporter: @unchecked Sendable {
     func update() {
         guard let host = controller.host else { return }
         chooseElectionStateWriter()
-        if core.logs[MetadataLog.partition]?.directory.trouble == nil {
+        let (trouble, now) = (core.logs[MetadataLog.partition]?.directory.trouble, core.monotonicTime)
+        slowSince = trouble == .slow ? slowSince ?? now : nil
+        // A slow controller still works, so it waits to hear whether the other disks are slow too.
+        let isPatient = slowSince.map { now - $0 < timeout * 2 + host.controller.diskDelay } ?? false
+        if trouble == nil {
             resignations.reset()
-        } else {
+        } else if !isPatient {
             resign(host.controller)
         }
         var troubles: [DirectoryID: DiskTrouble] = [:]

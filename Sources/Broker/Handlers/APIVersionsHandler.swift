@@ -27,8 +27,7 @@ enum APIVersionsHandler {
         if let code = destinationError(request, context) {
             return context.respond(APIVersionsResponse(errorCode: code))
         }
-        let hasCollector = context.broker.serviceIfRunning(TelemetryService.self) != nil
-        if hasCollector, context.version >= 3, let state = context.connection.context as? ConnectionState {
+        if context.version >= 3, let state = context.connection.context as? ConnectionState {
             state.software = (request.clientSoftwareName, request.clientSoftwareVersion)
         }
         let isKnown = context.broker.hasBegun
@@ -42,6 +41,13 @@ enum APIVersionsHandler {
             },
             finalizedFeaturesEpoch: isKnown ? context.core.metadataOffset.rawValue : -1,
             finalizedFeatures: isKnown ? finalized(context.core) : [])
+        for (name, levels) in ClusterFeature.tolerated.sorted(by: { $0.key < $1.key }) where isKnown {
+            guard let level = context.core.metadata.features[name], level > 0 else { continue }
+            response.finalizedFeatures.append(
+                .init(name: name, maxVersionLevel: level, minVersionLevel: level))
+            if context.version < 4 { continue }
+            response.supportedFeatures.append(.init(name: name, minVersion: 0, maxVersion: levels.upperBound))
+        }
         response.unknownTaggedFields = NodeIdentity.answer(
             to: request, nodeID: context.core.nodeID, clusterID: context.core.clusterID)
         context.respond(response)

@@ -40,6 +40,7 @@ enum ConfigurationHandlers {
                     try checkAccess(
                         .describeConfigurations, resource.resourceType, resource.resourceName, context)
                     result.configs = try entries(resource, request, context)
+                    result.unknownTaggedFields = DeadLetterAccess.fields(of: resource, in: request, context)
                 } catch {
                     result.errorCode = error.code
                     result.errorMessage = error.message

@@ -151,9 +151,12 @@ enum DescriptionHandlers {
             return DescribedProducers(errorCode: .invalidTopicException)
         }
         do throws(ReplicaError) {
-            let leader = try broker.core.leader(of: partition)
+            // Followers answer too (KIP-664).
+            let own =
+                broker.core.replicas.role(of: partition) == .follower ? broker.core.logs[partition] : nil
+            let log = if let own { own } else { try broker.core.leader(of: partition).log }
             return DescribedProducers(
-                activeProducers: leader.log.producerEntries.map {
+                activeProducers: log.producerEntries.map {
                     DescribeProducersResponse.ProducerState(
                         producerID: $0.producerID, producerEpoch: Int32($0.producerEpoch.rawValue),
                         lastSequence: $0.lastSequence.rawValue, lastTimestamp: $0.lastTimestamp.rawValue,

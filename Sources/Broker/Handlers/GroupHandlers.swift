@@ -177,6 +177,8 @@ enum GroupHandlers {
                 response.groups.removeAll {
                     !context.allows(.describe, .group, $0.groupID, isNoted: false)
                 }
+            } else if QueueProblemQuestionField.isPresent(in: request.unknownTaggedFields) {
+                return QueueMetrics.addProblems(to: response, context)
             }
             context.respond(response)
         }

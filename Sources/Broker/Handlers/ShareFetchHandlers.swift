@@ -28,6 +28,10 @@ enum ShareFetchHandlers {
     /// Bounds how long the request of a client that has gone stays in memory.
     private static let longestWaitMilliseconds: Int64 = 60_000
     private static let strictMode: Int8 = 1
+    /// `max.poll.records` of Kafka's clients. A member that lowers it gets no more than it asks for, even
+    /// within a batch: librdkafka can neither ask for that nor renew locks, and would lose those of a large
+    /// batch.
+    private static let usualRecordCount = 500
 
     private static func fetch(_ request: ShareFetchRequest, _ context: RequestContext) {
         let epoch = request.shareSessionEpoch
@@ -62,12 +66,16 @@ enum ShareFetchHandlers {
         let first = session.partitions.indices.randomElement(using: &random) ?? 0
         let fetched = isFetching ? Array(session.partitions[first...] + session.partitions[..<first]) : []
         let (parts, outcomes) = split(batches, fetched: fetched, mayRenew: request.isRenewAck, context)
-        let exchange = ShareExchange(
-            session.member, demand(of: request, partitionCount: fetched.count, context), outcomes,
-            on: context.core.lane,
-            respond: ShareResponder(context: context, group: session.member.group).respondToFetch)
+        let member = session.member
+        let turn = isFetching ? FetchTurn(group: member.group, context) : nil
+        let demand = demand(of: request, by: member, partitionCount: fetched.count, context)
+        let exchange = ShareExchange(member, demand, outcomes, on: context.core.lane) {
+            turn?.end()
+            ShareResponder(context: context, group: member.group).respondToFetch($0)
+        }
         exchange.start(
-            parts, waitMilliseconds: isFetching ? wait : 0, isClosing: epoch == ShareSessions.closingEpoch,
+            parts, waitMilliseconds: isFetching ? min(wait, turn?.waitMilliseconds ?? wait) : 0,
+            isClosing: epoch == ShareSessions.closingEpoch,
             from: context.broker)
     }
 
@@ -144,7 +152,9 @@ enum ShareFetchHandlers {
         }
     }
 
-    private static func demand(of request: ShareFetchRequest, partitionCount: Int, _ context: RequestContext)
+    private static func demand(
+        of request: ShareFetchRequest, by member: ShareMember, partitionCount: Int, _ context: RequestContext
+    )
         -> ShareExchange.Demand
     {
         if partitionCount == 0 { return ShareExchange.Demand() }
@@ -152,10 +162,13 @@ enum ShareFetchHandlers {
         let allowance =
             quotas.isActive ? quotas.fetchAllowance(context.caller, now: context.core.lane.now) : nil
         let limit = min(context.core.settings[BrokerSettings.fetchMaximumBytes], allowance ?? .max)
+        let own = context.core.metadata.configurations[ConfigurationResource(.group, member.group)]
+        let cap = member.hasSession ? Int(GroupSetting.fetchLimit.number(in: own, context.core.settings)) : 0
+        let count = min(Int(request.maxRecords), cap > 0 ? cap : .max)
         return ShareExchange.Demand(
-            recordCount: Int(request.maxRecords), byteCount: min(Int(request.maxBytes), limit),
+            recordCount: count, byteCount: min(Int(request.maxBytes), limit),
             minimumByteCount: request.minBytes > 1 ? Int(request.minBytes) / partitionCount : 0,
-            isStrict: request.shareAcquireMode == strictMode)
+            isStrict: request.shareAcquireMode == strictMode || cap > 0 || count < usualRecordCount)
     }
 
     // MARK: Partitions

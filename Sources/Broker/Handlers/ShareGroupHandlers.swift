@@ -30,25 +30,9 @@ enum ShareGroupHandlers {
         }
         context.groups.ask(request.groupID, .shareHeartbeat(request, context.groupCaller)) {
             guard case .shareHeartbeat(let response, let added) = $0 else { return }
-            if added.isEmpty { return context.respond(response) }
-            initialize(added, of: request.groupID, context) { context.respond(response) }
-        }
-    }
-
-    /// Has added partitions begin at offset 0. The next heartbeat assigns them, or tries again.
-    private static func initialize(
-        _ partitions: [PartitionID], of group: String, _ context: RequestContext, done: @escaping () -> Void
-    ) {
-        gatherAnswers(to: partitions) { (partition, done: @escaping (PartitionID?) -> Void) in
-            let client = ShareStateClient(
-                broker: context.broker, key: SharePartitionKey(group: group, partition))
-            client.ask(.initialize(stateEpoch: 0, startOffset: .zero)) {
-                // A higher epoch means that an administrator has set the offset.
-                done($0.code == .none || $0.code == .fencedStateEpoch ? partition : nil)
-            }
-        } done: { initialized in
-            context.groups.ask(group, .shareTopics(group: group, .extend(initialized.compactMap(\.self)))) {
-                _ in done()
+            // The next heartbeat assigns these partitions, or tries again.
+            QueueOffsets(broker: context.broker, group: request.groupID).begin(added) { _ in
+                context.respond(response)
             }
         }
     }

@@ -32,9 +32,7 @@ enum ShareOffsetHandlers {
         _ action: ShareTopicsAction, of group: String, _ context: RequestContext,
         done: @escaping (ShareTopics) -> Void
     ) {
-        context.groups.ask(group, .shareTopics(group: group, action)) {
-            if case .shareTopics(let answer) = $0 { done(answer) }
-        }
+        QueueOffsets(broker: context.broker, group: group).ask(action, done: done)
     }
 
     // MARK: Describing
@@ -49,9 +47,10 @@ enum ShareOffsetHandlers {
         _ done: @escaping (DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup) -> Void
     ) {
         let id = group.groupID
-        func answer(_ topics: [AskedTopic]) {
+        func answer(_ topics: [AskedTopic], pending: [PartitionID] = []) {
+            let inspector = QueueInspector(broker: context.broker, group: id, pending: Set(pending))
             gatherAnswers(to: topics) {
-                describe($0, of: id, asLeader: asLeader, context, $1)
+                describe($0, inspector, asLeader: asLeader, context, $1)
             } done: {
                 done(.init(groupID: id, topics: $0))
             }
@@ -60,7 +59,7 @@ enum ShareOffsetHandlers {
         if let refusal = QueueService.refusal(.describe, group: id, context) {
             return done(.init(groupID: id, errorCode: refusal.code, errorMessage: refusal.message))
         }
-        ask(.list, of: id, context) { known in
+        QueueOffsets(broker: context.broker, group: id).topics { known in
             // As in Kafka, an unknown group is one without offsets.
             guard known.code == .none || known.code == .groupIDNotFound else {
                 return done(.init(groupID: id, errorCode: known.code, errorMessage: known.code.message))
@@ -70,12 +69,12 @@ enum ShareOffsetHandlers {
                 group.topics
                     ?? visible.map {
                         AskedTopic(topicName: $0.name, partitions: Array(0..<$0.partitionCount))
-                    })
+                    }, pending: known.added)
         }
     }
 
     private static func describe(
-        _ topic: AskedTopic, of group: String, asLeader: Bool, _ context: RequestContext,
+        _ topic: AskedTopic, _ inspector: QueueInspector, asLeader: Bool, _ context: RequestContext,
         _ done: @escaping (DescribedTopic) -> Void
     ) {
         let name = topic.topicName
@@ -85,14 +84,17 @@ enum ShareOffsetHandlers {
                     topicName: name, partitions: topic.partitions.map { .init($0, .topicAuthorizationFailed) }
                 ))
         }
-        let inspector = QueueInspector(broker: context.broker, group: group)
+        let maySeeProblems = context.allows(.describeConfigurations, .group, inspector.group, isNoted: false)
         let mayReadKeys = context.allows(.read, .topic, name, isNoted: false)
         gatherAnswers(to: topic.partitions) { (index, done: @escaping (QueueInspector.Position) -> Void) in
             let partition = TopicPartition(topic: name, partition: index)
-            if asLeader { return inspector.figuresHere(in: partition) { done(.init(index, figures: $0)) } }
+            if asLeader { return inspector.askHere(about: partition, done: done) }
             inspector.position(in: partition) { position in
                 var position = position
                 if !mayReadKeys { position.unknownTaggedFields.removeAll { $0.tag == BlockingKeyField.tag } }
+                if !maySeeProblems {
+                    position.unknownTaggedFields.removeAll { $0.tag == QueueProblemField.tag }
+                }
                 done(position)
             }
         } done: {
@@ -115,8 +117,10 @@ enum ShareOffsetHandlers {
         let names = request.topics.map(\.topicName).filter {
             context.allows(.read, .topic, $0, isNoted: false)
         }
-        ask(.add(names.compactMap { context.core.metadata.topics.id(named: $0) }), of: group, context) {
-            known in
+        let action = ShareTopicsAction.add(
+            names.compactMap { context.core.metadata.topics.id(named: $0) },
+            as: DespiteMembersField.isPresent(in: request.unknownTaggedFields) ? .purge : .reset)
+        ask(action, of: group, context) { known in
             context.noteOffsets(of: group, in: names, .read, known.code)
             guard known.code == .none else { return refuse(QueueRefusal(known.code)) }
             gatherAnswers(to: request.topics) {
@@ -134,16 +138,12 @@ enum ShareOffsetHandlers {
         _ done: @escaping (AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic) -> Void
     ) {
         let isAllowed = context.allows(.read, .topic, topic.topicName)
-        let inspector = QueueInspector(broker: context.broker, group: group)
+        let offsets = QueueOffsets(broker: context.broker, group: group)
         gatherAnswers(to: topic.partitions) { (asked, done: @escaping (ErrorCode) -> Void) in
             let partition = TopicPartition(topic: topic.topicName, partition: asked.partitionIndex)
             guard isAllowed else { return done(.topicAuthorizationFailed) }
-            guard let key = inspector.key(of: partition) else { return done(.unknownTopicOrPartition) }
-            let operation = ShareStateOperation.initialize(stateEpoch: epoch, startOffset: asked.startOffset)
-            ShareStateClient(broker: context.broker, key: key).ask(operation) { stored in
-                // The question makes the leader notice the new state, also for sessions that are still open.
-                inspector.figures(in: partition) { _ in done(stored.code) }
-            }
+            offsets.apply(
+                .initialize(stateEpoch: epoch, startOffset: asked.startOffset), to: partition, done: done)
         } done: { codes in
             let id = isAllowed ? context.core.metadata.topics.id(named: topic.topicName) : nil
             let partitions = zip(topic.partitions, codes).map {
@@ -204,13 +204,12 @@ enum ShareOffsetHandlers {
         _ done: @escaping (ErrorCode) -> Void
     ) {
         let partitions = topics.flatMap { topic in
-            (0..<topic.partitionCount).map { PartitionID(topic.id, $0) }
+            (0..<topic.partitionCount).map { TopicPartition(topic: topic.name, partition: $0) }
         }
         gatherAnswers(to: partitions) {
-            ShareStateClient(broker: context.broker, key: SharePartitionKey(group: group, $0)).ask(
-                .delete, done: $1)
-        } done: { (responses: [ShareStateResponse]) in
-            done(responses.first { $0.code != .none }?.code ?? .none)
+            QueueOffsets(broker: context.broker, group: group).apply(.delete, to: $0, done: $1)
+        } done: { (codes: [ErrorCode]) in
+            done(codes.first { $0 != .none && $0 != .unknownTopicOrPartition } ?? .none)
         }
     }
 }

@@ -138,9 +138,9 @@ final class GroupFollower {
             if list.errorCode != .none {
                 round.failure = "the source does not list its groups (\(list.errorCode.name))"
             }
-            // Share groups have no committed offsets.
-            let names = list.groups.filter { $0.protocolType != "share" }.map(\.groupID).filter(
-                round.view.mirror.groupFilter.includes)
+            let chosen = list.groups.filter { round.view.mirror.groupFilter.includes($0.groupID) }
+            let names = chosen.filter { $0.protocolType != "share" }.map(\.groupID)
+            let queues = chosen.filter { $0.protocolType == "share" }.map(\.groupID)
             let isBatched = source.supports(.offsetFetch, Self.batchVersions, at: node)
             let count = isBatched ? Self.groupsPerRequest : 1
             forAll(
@@ -148,7 +148,22 @@ final class GroupFollower {
                 { first, finish in
                     readOffsets(
                         Array(names[first...].prefix(count)), at: node, isBatched: isBatched, round, finish)
-                }, then: done)
+                }, then: { [self] in readQueues(queues[...], at: node, round, done) })
+        }
+    }
+
+    private func readQueues(
+        _ names: ArraySlice<String>, at node: Int32, _ round: Round, _ done: @escaping () -> Void
+    ) {
+        if names.isEmpty { return done() }
+        let request = DescribeShareGroupOffsetsRequest(
+            groups: names.prefix(Self.groupsPerRequest).map { .init(groupID: $0, topics: nil) })
+        source.ask(request, 0...1, of: node) { [self] result in
+            switch result {
+            case .failure(let failure): round.failure = failure.description
+            case .success(let answer): round.groups += SourceGroup.all(in: answer.body)
+            }
+            readQueues(names.dropFirst(Self.groupsPerRequest), at: node, round, done)
         }
     }
 
@@ -176,6 +191,7 @@ final class GroupFollower {
     private func copyAnswers(_ round: Round, _ done: @escaping () -> Void) {
         let groups = Array(round.groups[round.copiedCount...])
         round.copiedCount = round.groups.count
+        topics.takeGroups(groups, round.view, areAll: false)
         let answered = exchange(&round.answered, with: [])
         copyOffsets(groups, round) { [self] in
             unfinished.subtract(answered)
@@ -209,7 +225,14 @@ final class GroupFollower {
             case .offsetOutOfRange:
                 plan.noteCommitted(group, now: nil)
                 differing.append(group)
-            case .unknownMemberID, .illegalGeneration, .rebalanceInProgress: differing.append(group)
+            case .unknownMemberID, .illegalGeneration, .rebalanceInProgress, .nonEmptyGroup:
+                differing.append(group)
+            case .groupIDNotFound:
+                round.failure =
+                    "group \(group.groupID) is of another type here; delete it, or use --exclude-group"
+            case .unsupportedVersion:
+                round.failure =
+                    "share group \(group.groupID) needs dmq cluster features --set share.version=1 here"
             default:
                 round.failure = "the offsets of group \(group.groupID) are not committed here (\(code.name))"
             }
@@ -230,10 +253,22 @@ final class GroupFollower {
         groups.isEmpty ? [] : [MirrorFailure("\(text): \(shortList(groups, limit: 5))").description]
     }
 
+    private static func repetitions(_ round: Round) -> [String] {
+        let topics = NameSet(round.view.topics.filter(\.stage.follows).map(\.name))
+        let queues = round.groups.filter {
+            $0.finishedAhead > 0 && $0.sharedTopics?.contains(where: topics.contains) == true
+        }
+        return naming(
+            queues.map { "\($0.name) (up to \($0.finishedAhead))" },
+            "\(TopicPlan.warningPrefix)finished jobs behind an unfinished one would run again here")
+    }
+
     private func noteOutcome(_ round: Round) {
         guard let failure = round.failure else {
             (trouble, completeTime, groupCount) = (nil, round.start, round.groupCount)
             notes = Self.naming(round.differing, "groups that read in this cluster keep their own offsets")
+            notes += Self.repetitions(round)
+            topics.takeGroups(round.groups, round.view, areAll: true)
             return plan.keep(round.groups)
         }
         trouble = (MirrorFailure(failure).description, trouble?.since ?? round.start)

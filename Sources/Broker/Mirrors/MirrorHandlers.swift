@@ -24,7 +24,7 @@ enum MirrorHandlers {
             }
         },
         // Not forwarded: a broker looks for the active controller itself.
-        ServedAPI(0...0, .cluster(.clusterAction), .duringStart) { (request: UpdateMirrorRequest, context) in
+        ServedAPI(0...1, .cluster(.clusterAction), .duringStart) { (request: UpdateMirrorRequest, context) in
             context.submit(UpdateMirror(request)) { answer in
                 switch answer.result {
                 case .success(let revision): context.respond(UpdateMirrorResponse(revision: revision))
@@ -36,7 +36,7 @@ enum MirrorHandlers {
                 }
             }
         },
-        ServedAPI(0...0, .cluster(.clusterAction)) { (request: MirrorProgressRequest, context) in
+        ServedAPI(0...1, .cluster(.clusterAction)) { (request: MirrorProgressRequest, context) in
             TargetCluster(name: request.name, broker: context.broker).answer(request) { context.respond($0) }
         },
     ]

@@ -110,6 +110,7 @@ struct TargetCluster {
 
     /// Commits as a tool does, which the coordinator refuses while the group has members.
     private func commitHere(_ group: MirrorProgressRequest.Group, _ done: @escaping (ErrorCode) -> Void) {
+        if group.isShared { return MirroredQueue(broker: broker, group: group).store(done) }
         let client = GroupClient(broker: broker)
         var question = OffsetFetchRequest.OffsetFetchRequestGroup(groupID: group.groupID, topics: nil)
         question.unknownTaggedFields = [CommitTime.question]
@@ -120,7 +121,8 @@ struct TargetCluster {
                 return done(.coordinatorNotAvailable)
             }
             if request.topics.isEmpty { return done(outcome) }
-            let caller = GroupCaller(clientID: "dmq-mirror-\(name)", clientHost: "", version: 8)
+            var caller = GroupCaller(clientID: "dmq-mirror-\(name)", clientHost: "", version: 8)
+            caller.isMirror = true
             client.ask(group.groupID, .commit(request, caller)) { answer in
                 guard case .commit(let response) = answer else { return done(.unknownServerError) }
                 done(response.errorCodes.first { $0 != .none } ?? outcome)
@@ -147,7 +149,7 @@ struct TargetCluster {
                 return nil
             }
             if let old = known[TopicPartition(topic: commit.topic, partition: commit.partitionIndex)] {
-                if commit.isStored(as: old, now: now) { continue }
+                if commit.isStored(as: old, followingSince: topic.sinceMilliseconds, now: now) { continue }
                 guard commit.replaces(old, followingSince: topic.sinceMilliseconds) else {
                     outcome = .offsetOutOfRange
                     continue

@@ -19,6 +19,8 @@ final class TopicFollower {
     private(set) var completeTime: Duration?
     /// A source without an authorizer is not asked for ACLs before this time, because it logs each refusal.
     private var nextRulesTime = Duration.zero
+    /// The share groups whose settings follow.
+    private var queues: NameSet = []
     private var rollback = RollbackWatch()
     /// The source's metadata offsets in the responses of this round.
     private var sourceOffsets: [Offset] = []
@@ -39,6 +41,25 @@ final class TopicFollower {
     func end() {
         loop.end()
         source.close()
+    }
+
+    /// Takes the groups that the source has listed. A group with a promoted topic belongs to this cluster.
+    /// - Parameter areAll: whether other groups are deleted.
+    func takeGroups(_ groups: [SourceGroup], _ view: MirrorView, areAll: Bool) {
+        let names = groups.filter { $0.sharedTopics != nil }.filter { group in
+            let topics = view.topics.filter { group.sharedTopics?.contains($0.name) == true }
+            return !topics.isEmpty && topics.allSatisfy(\.stage.follows)
+        }.map(\.name)
+        if !names.allSatisfy(queues.contains) { loop.wake() }
+        queues = areAll ? NameSet(names) : queues.subtracting(groups.map(\.name)).union(names)
+    }
+
+    private func refusal(ofGroupSetting name: String, _ value: String) -> String? {
+        do { try GroupSetting.check([name: value], broker: target.core.settings) } catch {
+            // A conflict depends on the other settings, so the controller decides it.
+            if case .invalid = error { return "\(error)" }
+        }
+        return nil
     }
 
     private func compare(_ finish: @escaping MirrorLoop.Finish) {
@@ -119,7 +140,12 @@ final class TopicFollower {
                 resourceType: ConfigurationResourceType.topic.rawValue, resourceName: $0,
                 configurationKeys: TopicPlan.followedSettings)
         }
-        let request = DescribeConfigsRequest(resources: resources)
+        let groups = queues.sorted().filter(view.mirror.groupFilter.includes).map {
+            DescribeConfigsRequest.DescribeConfigsResource(
+                resourceType: ConfigurationResourceType.group.rawValue, resourceName: $0,
+                configurationKeys: nil)
+        }
+        let request = DescribeConfigsRequest(resources: resources + groups)
         var tagged = request
         tagged.unknownTaggedFields = [AskingClusterField.make(text: target.core.clusterID)]
         ask(request, tagged: tagged, flexible: 4...4) { [self] result in
@@ -133,6 +159,11 @@ final class TopicFollower {
             plan.addTopics(
                 found, settings.map(Self.normalized), target.core.metadata,
                 now: Timestamp(target.core.lane.timeSource.wallClockMilliseconds()), defaults: defaults.text)
+            if let settings {
+                plan.addQueues(
+                    settings, known: GroupSetting.ofShareGroups.map(\.name), target.core.metadata,
+                    refusal: refusal)
+            }
             let isDue = target.core.monotonicTime >= nextRulesTime || view.isDraining || !plan.updates.isEmpty
             if view.mirror[.acls] == "false" || !isDue { done(plan) } else { planRules(plan, found, done) }
         }
@@ -195,7 +226,9 @@ final class TopicFollower {
             return done()
         }
         update.revision = revision
-        let subject = update.topics.first.map { "topic \($0.name)" } ?? "ACLs"
+        let subject =
+            update.topics.first.map { "topic \($0.name)" } ?? update.groups.first.map { "group \($0.name)" }
+            ?? "ACLs"
         target.update(update) { [self] result in
             // In a turn of its own, because refusals can come at once and would fill the stack.
             target.core.lane.schedule(afterMilliseconds: 0) { [self] in

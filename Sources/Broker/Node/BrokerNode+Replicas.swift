@@ -1,10 +1,13 @@
 internal import ClusterMetadata
 public import ClusterRules
 internal import RaftController
-internal import RecordFormat
+public import RecordFormat
 internal import Settings
 
 extension BrokerNode {
+    /// Whether the cluster has created one of its own topics, and so has coordinators of that kind.
+    public func hasTopic(_ topic: InternalTopic) -> Bool { metadataView()?.image.topics[topic.name] != nil }
+
     /// What decides whether this node has rejoined its cluster. Not from a lane.
     /// - Returns: nil if the node is stopping.
     public func readinessFacts() -> Readiness.Facts? {

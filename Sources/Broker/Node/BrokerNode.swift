@@ -99,6 +99,7 @@ public final class BrokerNode: @unchecked Sendable {
         self.monitorPause = monitorPause
         resolver = platform.resolver
         assembly = try NodeAssembly(configuration, on: platform, services: services, logger: logger)
+        if remoteStorage?.hasPassedCheck == true { ProvenStore(configuration).record() }
         Self.checkReplicaSelector(configuration, logger)
         listeners = try Self.bindListeners(of: assembly, group, http, logger)
         cleaner = Self.makeCleaner(for: assembly, timeSource, logger)

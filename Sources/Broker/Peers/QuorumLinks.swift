@@ -14,6 +14,8 @@ final class QuorumLinks: QuorumPeers {
     private let address: (Int32) -> NodeAddress?
     /// Called when a member was not reached at an address.
     var notReached: (Int32, NodeAddress) -> Void = { _, _ in }
+    /// How much longer slow disks may hold up a response.
+    var diskDelay: () -> Duration = { .zero }
 
     /// - Parameters:
     ///   - milliseconds: the time-out of requests to a node that is being added as a voter.
@@ -36,7 +38,8 @@ final class QuorumLinks: QuorumPeers {
         guard let address = address(node), !links.isolatedNodes.contains(node) else { return }
         let isOfLog = request.apiKey == .fetch || request.apiKey == .fetchSnapshot
         let use: PeerLinks.Use = isOfLog ? .metadataLog : .elections
-        let exchange = QuorumExchange(request, milliseconds: longestMilliseconds) { [weak self] result in
+        let limit = longestMilliseconds.addingSaturated(diskDelay().wholeMilliseconds)
+        let exchange = QuorumExchange(request, milliseconds: limit) { [weak self] result in
             // Kafka and earlier releases do not say which node they are when a connection opens.
             if case .success(let response) = result, let code = response.misdirection {
                 self?.notReached(node, address)

@@ -42,6 +42,18 @@ enum DeadLetterAccess {
         }
     }
 
+    /// Tells a mirror the author, so that a promotion gives the dead letters no further rights.
+    static func fields(
+        of resource: DescribeConfigsRequest.DescribeConfigsResource, in request: DescribeConfigsRequest,
+        _ context: RequestContext
+    ) -> [UnknownTaggedField] {
+        guard resource.resourceType == ConfigurationResourceType.group.rawValue,
+            AskingClusterField.text(in: request.unknownTaggedFields) != nil,
+            let author = DeadLetterAuthor(group: resource.resourceName, in: context.core.metadata)
+        else { return [] }
+        return [DeadLetterAuthorField.make(text: author.text)]
+    }
+
     /// Why a group's dead letters must not have the records of a topic; nil if they may.
     static func copyProblem(group: String, topic: String, _ broker: BrokerLane) -> String? {
         let metadata = broker.core.metadata

@@ -19,6 +19,8 @@ final class DeadLetterWriter {
         let failure: SharePartition.Failure
         /// Nil if the group copies no records, or the log no longer has this one.
         var record: Record?
+        /// See `QueueHeader.identity`; empty if the log no longer has the record.
+        var identity = ""
     }
 
     private static let roundLetterCount = 500
@@ -28,8 +30,23 @@ final class DeadLetterWriter {
     private static let sizeFactor = 16
 
     private var isBusy = false
+    private var lastProblem: String?
     /// Rounds move on past a letter that fails, so that it does not hold up the others.
     private var nextOffset: Int64 = 0
+
+    /// Why dead letters are not written, or would not be.
+    func problem(of queue: LedQueue, archivingCount: Int64) -> String? {
+        guard queue.settings.rules.writesDeadLetters else { return nil }
+        var reason = archivingCount > 0 ? lastProblem : nil
+        do { _ = try Self.target(of: queue, mayCreate: false) } catch {
+            if error.code != .unknownTopicOrPartition
+                || !queue.core.settings[BrokerSettings.deadLetterAutoCreate]
+            {
+                reason = error.message
+            }
+        }
+        return reason.map { "dead letters cannot be written: \($0)" }
+    }
 
     func writeDue(of queue: LedQueue, _ state: SharePartition) {
         if isBusy { return }
@@ -44,17 +61,18 @@ final class DeadLetterWriter {
             return endRound(of: queue, problem: nil)
         }
         let target: TopicPartition
-        do { target = try Self.target(of: queue) } catch {
+        do { target = try Self.target(of: queue, mayCreate: true) } catch {
             return endRound(of: queue, problem: error.message)
         }
-        guard queue.settings.copiesDeadRecords else { return send(letters, to: target, queue, state) }
-        if let problem = DeadLetterAccess.copyProblem(
-            group: queue.key.group, topic: queue.partition.topic, queue.service.broker)
+        let copies = queue.settings.copiesDeadRecords
+        if copies,
+            let problem = DeadLetterAccess.copyProblem(
+                group: queue.key.group, topic: queue.partition.topic, queue.service.broker)
         {
             return endRound(of: queue, problem: problem)
         }
         let read = { (log: QueueLog) throws(LogError) -> [Letter] in
-            try Self.addRecords(to: letters, from: log)
+            try Self.addRecords(to: letters, from: log, copies: copies)
         }
         queue.withLog(read) { [self] result in
             switch result {
@@ -65,6 +83,7 @@ final class DeadLetterWriter {
     }
 
     private func endRound(of queue: LedQueue, problem: String?) {
+        lastProblem = problem
         if let problem { queue.warn("dead letters not written", problem) }
         queue.core.lane.schedule(afterMilliseconds: problem == nil ? 0 : Self.pauseMilliseconds) { [self] in
             isBusy = false
@@ -74,14 +93,14 @@ final class DeadLetterWriter {
         }
     }
 
-    private static func target(of queue: LedQueue) throws(QueueRefusal) -> TopicPartition {
+    private static func target(of queue: LedQueue, mayCreate: Bool) throws(QueueRefusal) -> TopicPartition {
         let (core, name) = (queue.core, queue.settings.deadLetterTopic)
         guard GroupSetting.mayTakeDeadLetters(name, core.settings), name != queue.partition.topic else {
             throw QueueRefusal(.invalidConfig, "\(name) is not allowed as the dead-letter topic")
         }
         let (flag, size) = (TopicSettings.takesDeadLetters, TopicSettings.maximumMessageBytes)
         guard let topic = core.metadata.topics[name] else {
-            if core.settings[BrokerSettings.deadLetterAutoCreate],
+            if mayCreate, core.settings[BrokerSettings.deadLetterAutoCreate],
                 let source = core.metadata.topics[queue.partition.topic]
             {
                 let limit = Int32(clamping: core.topicSettings(source)[size] * sizeFactor)
@@ -90,6 +109,11 @@ final class DeadLetterWriter {
             }
             throw QueueRefusal(.unknownTopicOrPartition, "topic \(name) does not exist")
         }
+        if core.metadata.mirrors.isReadOnly(topic.id),
+            !core.metadata.mirrors.isReadOnly(queue.key.partition.topic)
+        {
+            throw QueueRefusal(.invalidConfig, "topic \(name) is still mirrored; promote it too")
+        }
         guard core.topicSettings(topic)[flag] else {
             throw QueueRefusal(.invalidConfig, "topic \(name) needs \(flag.name)=true")
         }
@@ -97,8 +121,10 @@ final class DeadLetterWriter {
             topic: name, partition: queue.partition.partition % Int32(max(1, topic.partitions.count)))
     }
 
-    /// Returns the first letters with their records.
-    private static func addRecords(to letters: [Letter], from log: QueueLog) throws(LogError) -> [Letter] {
+    /// Returns the first letters with the identities of their records, and with copies if asked.
+    private static func addRecords(to letters: [Letter], from log: QueueLog, copies: Bool) throws(LogError)
+        -> [Letter]
+    {
         var letters = letters
         var count = letters.prefix { $0.offset < log.startOffset }.count
         var (byteCount, copiedByteCount) = (0, 0)
@@ -116,7 +142,10 @@ final class DeadLetterWriter {
                 let offset = record.offset.rawValue
                 while count < letters.count, letters[count].offset < offset { count += 1 }
                 if count < letters.count, letters[count].offset == offset {
-                    letters[count].record = Record(record)
+                    let original = Record(record)
+                    letters[count].identity = QueueHeader.identity(
+                        of: original, producer: batch.header.producerID)
+                    if copies { letters[count].record = original }
                     copiedByteCount += record.byteCount
                     count += 1
                 }
@@ -159,12 +188,15 @@ final class DeadLetterWriter {
         let cause =
             letter.failure.isRejected
             ? "Offset rejected by client." : "Offset delivery count exceeded the threshold."
-        let origin: [(String, String)] = [
+        var origin: [(String, String)] = [
             (QueueHeader.topic, queue.partition.topic),
             (QueueHeader.partition, "\(queue.partition.partition)"),
             (QueueHeader.offset, "\(letter.offset)"), (QueueHeader.group, queue.key.group),
             (QueueHeader.deliveryCount, "\(letter.failure.deliveryCount)"), (QueueHeader.message, cause),
         ]
+        if letter.record?.key == nil, letter.record?.value == nil, own.isEmpty {
+            origin.append((QueueHeader.original, letter.identity))
+        }
         return own + origin.map { RecordHeader($0, Array($1.utf8)) }
     }
 }

@@ -22,6 +22,8 @@ extension LedQueue {
 
     /// Every queue may postpone so many records, so that one group cannot stop all others on the broker.
     private static let guaranteedPostponedCount = 1000
+    /// Each poll of REST is a new member, so these have the state confirmed only after this time.
+    private static let recheckMilliseconds: Int64 = 5000
 
     func serve(_ part: ShareExchange.Part, of request: ShareExchange) {
         noteUse()
@@ -68,7 +70,9 @@ extension LedQueue {
             line.removeAll { $0.member.id == fetch.member.id || (!$0.member.hasSession && !$0.isWaiting) }
             line.append(seat)
             // The group may have been empty, and its offsets reset or deleted. A write finds that out.
-            if state != nil, !fetch.isLaterTurn {
+            if state != nil,
+                fetch.member.hasSession || confirmationTime < now.monotonic - Self.recheckMilliseconds
+            {
                 fetch.beginLoad()
                 afterWrite { [self] _ in load(fetch.endLoad) }
             }
@@ -146,7 +150,7 @@ extension LedQueue {
         else { return false }
         defer { fetch.endHold() }
 
-        var regions: [FileRegion] = []
+        var regions: [DeliveredBytes] = []
         do throws(LogError) { try reader.fill(&delivery, &regions, for: fetch) } catch {
             if regions.isEmpty { throw error }
         }
@@ -158,14 +162,19 @@ extension LedQueue {
 
     private func mayReadAhead(_ state: SharePartition) -> Bool {
         if state.postponedCount < Self.guaranteedPostponedCount { return true }
-        let limit = BrokerSettings.shareMaximumPostponed
-        if service.usage.withLock({ $0.postponedCount }) < core.settings[limit] { return true }
-        warn("queue does not read ahead", "the broker has reached \(limit.name)")
-        return false
+        let usage = service.usage.withLock { $0 }
+        for (used, limit) in [
+            (usage.postponedCount, BrokerSettings.shareMaximumPostponed),
+            (usage.postponedByteCount, BrokerSettings.shareMaximumPostponedBytes),
+        ] where used >= core.settings[limit] {
+            warn("queue does not read ahead", "the broker has reached \(limit.name)")
+            return false
+        }
+        return true
     }
 
     private func send(
-        _ delivery: Delivery, _ regions: [FileRegion], to fetch: ShareExchange, _ reader: QueueReader
+        _ delivery: Delivery, _ regions: [DeliveredBytes], to fetch: ShareExchange, _ reader: QueueReader
     ) {
         let (state, id) = (reader.state, key.partition)
         let byteCount = regions.reduce(0) { $0 + $1.byteCount }
@@ -190,7 +199,7 @@ extension LedQueue {
                 try log.load(delivery.records.all.map(\.offsets))
             }
             withLog(reload) { [self] result in
-                complete((try? result.get()) != nil && self.state === state)
+                complete((try? result.get()) == true && self.state === state)
                 advanceSoon()
             }
         }

@@ -22,6 +22,8 @@ final class LedQueue: FetchWaiter {
     private static let idleMilliseconds: Int64 = 300_000
     /// While records wait for the wall clock, it is read at least this often, because it may jump.
     private static let tickMilliseconds: Int64 = 1000
+    /// A load looks so often within one tick whether a download has ended.
+    private static let downloadAttempts = 20
 
     let key: SharePartitionKey
     let partition: TopicPartition
@@ -42,13 +44,17 @@ final class LedQueue: FetchWaiter {
     /// The partition's epoch at the last change of roles.
     private var latestEpoch: LeaderEpoch
     private var stateEpoch: Int32 = 0
+    private var lineage: LineageKeeper?
+    /// When the share coordinator has last confirmed the state, in monotonic milliseconds.
+    private(set) var confirmationTime = Int64.min
     /// Non-nil while the state is read.
     private var loadWaiters: [() -> Void]?
     /// Those for the next write, and for the one under way (nil without one).
     private var writeWaiters: (next: [Completion], current: [Completion]?) = ([], nil)
     private var timer: (deadline: Int64, id: TimerID)?
     private var lastUse: Int64 = 0
-    private var reportedPostponedCount = 0
+    private var reportedUsage = (count: 0, byteCount: 0)
+    private var inspectionCount = 0
     private var isAdvanceDue = false
     private var isWatchingLog = false
     private var hasEnded = false
@@ -76,12 +82,18 @@ final class LedQueue: FetchWaiter {
     func noteUse() { lastUse = now.monotonic }
 
     /// Whether it is in memory only for its figures, and may make room for another.
-    var isSpare: Bool { line.isEmpty && writeWaiters.current == nil && state?.isAtRest != false }
+    var isSpare: Bool {
+        !line.contains { $0.member.hasSession || $0.isWaiting } && writeWaiters.current == nil
+            && loadWaiters == nil
+            && state?.isAtRest != false
+    }
 
     /// Notes a change of roles. A leader that steps down keeps its locks: it may go on in the same epoch, in
     /// which members still hold the records.
     func outlasts(_ change: RoleChange) -> Bool {
         guard change.previous == .leader, change.current == .leader,
+            // A mirror truncates the log of a leader.
+            state?.nextOffset ?? 0 <= core.logs[partition]?.logEndOffset.rawValue ?? 0,
             let image = core.metadata.topics[key.partition.topic, key.partition.index]
         else { return false }
         defer { latestEpoch = image.leaderEpoch }
@@ -175,14 +187,37 @@ final class LedQueue: FetchWaiter {
         }
     }
 
-    private func begin(_ stored: ShareStateResponse, initialOffset: Int64 = 0) {
-        let loaded = SharePartition(
-            stored.state, initialOffset: initialOffset, rules: settings.rules, seed: SystemRandom.seed())
-        (state, stateEpoch) = (loaded, stored.stateEpoch)
-        if let end = core.logs[partition]?.logEndOffset, loaded.startOffset > end.rawValue {
-            warn("queue begins beyond its log", "offsets \(end) to \(loaded.startOffset - 1) will be skipped")
+    /// Compares the stored state with the log.
+    private func begin(
+        _ stored: ShareStateResponse, initialOffset: Int64 = 0, attemptsLeft: Int = downloadAttempts
+    ) {
+        let compare = { [self] (log: QueueLog) throws(LogError) in
+            try LineageKeeper(
+                stored.state, log, remote: CommittedLog(partition, core.metadata),
+                mirrored: core.metadata.mirrors.topics[key.partition.topic])
         }
-        let isNew = loaded.hasChanges
+        withLog(compare) { [self] result in
+            guard case .success(let found) = result, attemptsLeft > 0 else { return endLoad() }
+            if let found { return begin(stored, found, initialOffset: initialOffset) }
+            core.lane.schedule(afterMilliseconds: Self.tickMilliseconds / Int64(Self.downloadAttempts)) {
+                [self] in
+                begin(stored, initialOffset: initialOffset, attemptsLeft: attemptsLeft - 1)
+            }
+        }
+    }
+
+    private func begin(_ stored: ShareStateResponse, _ keeper: LineageKeeper, initialOffset: Int64) {
+        var kept = stored.state
+        if let offset = keeper.cutOffset {
+            kept.cut(at: offset)
+            warn(
+                "queue is cut back with its log",
+                "the records from offset \(offset) on are delivered as new ones")
+        }
+        let loaded = SharePartition(
+            kept, initialOffset: initialOffset, rules: settings.rules, seed: SystemRandom.seed())
+        (state, stateEpoch, lineage) = (loaded, stored.stateEpoch, keeper)
+        let isNew = loaded.hasChanges || keeper.needsWrite
         if isNew { afterWrite { [self] _ in endLoad() } }
         advance()
         if !isNew { endLoad() }
@@ -197,7 +232,8 @@ final class LedQueue: FetchWaiter {
         case .policyViolation:
             service.remove(
                 self,
-                QueueRefusal(.unknownServerError, "The share coordinator is full. Delete unused groups."))
+                QueueRefusal(
+                    .shareSessionLimitReached, "The share coordinator is full. Delete unused groups."))
         default: warn("share coordinator not available", code.message)
         }
     }
@@ -211,10 +247,13 @@ final class LedQueue: FetchWaiter {
         guard writeWaiters.current == nil, state.hasChanges || !writeWaiters.next.isEmpty else { return }
         writeWaiters = ([], writeWaiters.next)
         let write = state.beginWrite()
-        coordinator.ask(.write(stateEpoch: stateEpoch, leaderEpoch, write.state)) { [self] response in
+        let change = lineage?.sign(write.state, core.logs[partition]) ?? write.state
+        coordinator.ask(.write(stateEpoch: stateEpoch, leaderEpoch, change)) { [self] response in
             if hasEnded { return }
             state.endWrite(write, isStored: response.code == .none, now)
             guard response.code == .none else { return writeFailed(response.code) }
+            lineage?.noteStored()
+            confirmationTime = now.monotonic
             let waiters = writeWaiters.current.take() ?? []
             // First, so that a fetch gets the records which its own acknowledgements have unblocked.
             advance()
@@ -270,9 +309,13 @@ final class LedQueue: FetchWaiter {
     }
 
     private func reportUsage() {
-        let change = (state?.postponedCount ?? 0) - reportedPostponedCount
-        reportedPostponedCount += change
-        if change != 0 { service.usage.withLock { $0.postponedCount += change } }
+        let used = (count: state?.postponedCount ?? 0, byteCount: state?.postponedByteCount ?? 0)
+        let before = exchange(&reportedUsage, with: used)
+        if used == before { return }
+        service.usage.withLock {
+            $0.postponedCount += used.count - before.count
+            $0.postponedByteCount += used.byteCount - before.byteCount
+        }
     }
 
     private func armTimer() {
@@ -308,33 +351,33 @@ final class LedQueue: FetchWaiter {
 
     // MARK: Figures
 
-    /// Counts the records by state; nil if the group has not begun here, or its state cannot be read.
-    func inspect(_ done: @escaping (QueueFigures?) -> Void) {
+    /// Counts the records by state; nil if the state cannot be read.
+    func inspect(_ reply: @escaping (QueueFigures?) -> Void) {
         noteUse()
-        let count = { [self] in
-            load { [self] in withLog(figures) { done(try? $0.get()) } }
+        inspectionCount += 1
+        let done = { [self] (figures: QueueFigures?) in
+            inspectionCount -= 1
+            if state == nil, inspectionCount == 0, isSpare { service.remove(self) }
+            reply(figures)
         }
-        if state == nil { return count() }
         coordinator.ask(.summarize) { [self] stored in
             guard stored.code == .none else { return done(nil) }
+            let next = { [self] in
+                // Loading would store a state for a group that has none, as after its deletion.
+                if stored.state.startOffset < 0 { return countRecords(done) }
+                load { [self] in state == nil ? done(nil) : countRecords(done) }
+            }
             if state == nil || (stored.stateEpoch == stateEpoch && stored.leaderEpoch == leaderEpoch) {
-                return count()
+                return next()
             }
             // An administrator may have replaced the state. Only a write gets an answer that can be trusted.
-            afterWrite { _ in count() }
+            afterWrite { _ in next() }
             advance()
         }
     }
 
-    private func figures(_ log: QueueLog) throws(LogError) -> QueueFigures? {
-        guard let state else { return nil }
-        trim(state, to: log)
-        if state.hasChanges { advanceSoon() }
-        var figures = state.figures(endOffset: log.endOffset)
-        let time = try log.timestamp(at: state.startOffset).rawValue
-        if time >= 0 {
-            figures.oldestAgeMilliseconds = max(0, now.wallClock.subtractingSaturated(time))
-        }
-        return figures
+    private func countRecords(_ done: @escaping (QueueFigures?) -> Void) {
+        let count = { (log: QueueLog) throws(LogError) in try QueueCensus(queue: self, log: log).figures() }
+        withLog(count) { done(try? $0.get()) }
     }
 }

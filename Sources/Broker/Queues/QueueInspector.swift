@@ -14,26 +14,33 @@ struct QueueInspector {
 
     let broker: BrokerLane
     let group: String
+    /// Added partitions whose state could not be stored yet.
+    var pending: Set<PartitionID> = []
 
-    /// Start offset and lag are -1 where the group has not begun, and the lag also while the leader is away.
+    /// The start offset is -1 where the group has not begun, and the lag is -1 while the leader is away.
     func position(in partition: TopicPartition, done: @escaping (Position) -> Void) {
-        guard let key = key(of: partition) else { return done(Position(partition.partition)) }
+        let index = partition.partition
+        guard let key = key(of: partition) else { return done(Position(index)) }
+        if pending.contains(key.partition) { return done(Position(index, .coordinatorNotAvailable)) }
         ShareStateClient(broker: broker, key: key).ask(.summarize) { stored in
-            guard stored.code == .none, stored.state.startOffset >= 0 else {
-                return done(Position(partition.partition, stored.code))
-            }
-            figures(in: partition) { figures in
-                var position = Position(partition.partition, figures: figures)
-                position.startOffset = Offset(stored.state.startOffset)
+            let start = Offset(stored.state.startOffset)
+            guard stored.code == .none,
+                start >= .zero || QueueSettings(group: group, broker.core).offsetReset != .latest
+            else { return done(Position(index, stored.code)) }
+            askLeader(of: partition) { led in
+                var position = Position(index, figures: QueueFigures(led.unknownTaggedFields))
+                // The leader may just have cut the state back.
+                position.startOffset = led.startOffset >= .zero ? min(start, led.startOffset) : start
                 position.leaderEpoch = max(stored.leaderEpoch, LeaderEpoch(0))
                 done(position)
             }
         }
     }
 
-    func figures(in partition: TopicPartition, done: @escaping (QueueFigures?) -> Void) {
+    /// The position has no figures if the leader is away.
+    func askLeader(of partition: TopicPartition, done: @escaping (Position) -> Void) {
         guard let peer = broker.core.peer(leading: partition) else {
-            return figuresHere(in: partition, done: done)
+            return askHere(about: partition, done: done)
         }
         var request = DescribeShareGroupOffsetsRequest(groups: [
             .init(
@@ -45,20 +52,25 @@ struct QueueInspector {
             request, of: peer.id, at: peer.address, .queueFigures, milliseconds: PeerLinks.answerMilliseconds
         ) { result in
             let position = (try? result.get())?.body.groups.first?.topics.first?.partitions.first
-            done(position.flatMap { QueueFigures($0.unknownTaggedFields) })
+            done(position ?? Position(partition.partition))
         }
     }
 
-    /// Nil unless this broker leads the partition.
-    func figuresHere(in partition: TopicPartition, done: @escaping (QueueFigures?) -> Void) {
-        guard let key = key(of: partition) else { return done(nil) }
+    /// The position has no figures unless this broker leads the partition.
+    func askHere(about partition: TopicPartition, done: @escaping (Position) -> Void) {
+        let unknown = Position(partition.partition)
+        guard let key = key(of: partition) else { return done(unknown) }
         broker.ask(
-            partition, lost: QueueFigures?.none,
+            partition, lost: unknown,
             work: { owner, reply in
                 guard let queue = try? owner.service(QueueService.self).queue(key, in: partition) else {
-                    return reply(nil)
+                    return reply(unknown)
                 }
-                queue.inspect(reply)
+                queue.inspect { figures in
+                    var position = Position(partition.partition, figures: figures)
+                    position.startOffset = Offset(queue.state?.startOffset ?? -1)
+                    reply(position)
+                }
             }, done: done)
     }
 

@@ -22,6 +22,7 @@ struct QueueLog {
         /// One read finds the headers of many small batches.
         let headers = IOBuffer(byteCount: 4096)
         let decompressor = Decompressor()
+        let compressor = Compressor()
     }
 
     let leader: LeaderReplica
@@ -74,15 +75,18 @@ struct QueueLog {
         return (try batches(in: slice), aborted)
     }
 
-    /// Makes sure that the local batches with these ascending offsets are in memory.
-    func load(_ runs: [Range<Int64>]) throws(LogError) {
-        var next = log.logStartOffset.rawValue
+    /// Makes sure that the batches with these ascending offsets are in memory.
+    /// - Returns: false if some are in tiered storage, and have to be loaded first.
+    func load(_ runs: [Range<Int64>]) throws(LogError) -> Bool {
+        var next = startOffset
         for run in runs {
             next = max(next, run.lowerBound)
-            while next < run.upperBound, let slice = try find(next, 1)?.slice {
+            while next < run.upperBound {
+                guard let slice = try find(next, 1)?.slice else { return false }
                 next = max(next + 1, slice.nextOffset.rawValue)
             }
         }
+        return true
     }
 
     /// The timestamp of the batch with `offset`. During a download, that of the first local batch.
@@ -143,6 +147,22 @@ struct QueueLog {
             }
         } catch {
             throw .corrupt(path: batch.file.path, position: batch.position, reason: "\(error)")
+        }
+    }
+
+    /// The batch with only these records, as compaction would leave it; nil if it cannot be read.
+    func excerpt(of batch: Batch, _ runs: [Range<Int64>]) -> IOBuffer? {
+        var builder = RecordBatchBuilder(rewriting: batch.header)
+        var rest = runs[...]
+        do {
+            try forEachRecord(of: batch) { record in
+                let offset = record.offset.rawValue
+                rest = rest.drop { $0.upperBound <= offset }
+                if rest.first?.contains(offset) == true { builder.append(record) }
+            }
+            return IOBuffer(copying: try builder.finish(compressor: buffers.compressor))
+        } catch {
+            return nil
         }
     }
 

@@ -1,6 +1,7 @@
 internal import Base
 internal import Coordinators
 internal import KafkaProtocol
+internal import Queues
 internal import RecordFormat
 internal import Transport
 
@@ -9,7 +10,7 @@ struct QueueMetrics: Sendable {
     private struct Row: Sendable {
         let group: String
         let topic: String
-        var partitions: [QueueFigures] = []
+        let figures: QueueFigures
 
         var labels: [MetricLabel] { [("group", group), ("topic", topic)] }
     }
@@ -24,19 +25,18 @@ struct QueueMetrics: Sendable {
         BlockingCall.wait { (done: @escaping @Sendable (QueueMetrics) -> Void) in
             let isSent = node.first.perform { first in
                 first.gatherFromAll { lane in
-                    lane.service(GroupService.self).shards.activeMachines.flatMap(\.shareGroupTopics)
+                    lane.service(GroupService.self).shards.activeMachines.flatMap(\.shareGroupIDs)
                 } done: { groups in
-                    read(
-                        groups.joined().flatMap { one in one.topics.map { (one.group, $0) } }, on: first, done
-                    )
+                    read(Array(groups.joined()), on: first, done)
                 }
             }
             if !isSent { done(QueueMetrics()) }
         }
     }
 
-    private static func read(
-        _ queues: [(group: String, topic: GroupTopic)], on broker: BrokerLane,
+    /// - Parameter groups: share groups that this broker coordinates.
+    static func read(
+        _ groups: [String], on broker: BrokerLane,
         _ done: @escaping (QueueMetrics) -> Void
     ) {
         var metrics = QueueMetrics()
@@ -44,26 +44,57 @@ struct QueueMetrics: Sendable {
         let timer = broker.core.lane.schedule(afterMilliseconds: timeoutMilliseconds) {
             pending.take()?(metrics)
         }
-        gatherAnswers(to: queues) { (queue, finish: @escaping (()) -> Void) in
-            let inspector = QueueInspector(broker: broker, group: queue.group)
-            broker.askAllPartitions(of: queue.topic.name, inspector.position) { positions in
-                let begun = positions.filter { $0.startOffset >= .zero || $0.errorCode != .none }
-                let figures = begun.compactMap { QueueFigures($0.unknownTaggedFields) }
-                if figures.count == begun.count {
-                    metrics.rows.append(Row(group: queue.group, topic: queue.topic.name, partitions: figures))
-                }
-                finish(())
-            }
-        } done: { _ in
+        forAll(groups) { group, finish in
+            read(group, on: broker, add: { metrics.rows.append($0) }, finish)
+        } then: {
             broker.core.lane.cancel(timer)
             pending.take()?(metrics)
+        }
+    }
+
+    private static func read(
+        _ group: String, on broker: BrokerLane, add: @escaping (Row) -> Void, _ done: @escaping () -> Void
+    ) {
+        QueueOffsets(broker: broker, group: group).topics { known in
+            let inspector = QueueInspector(broker: broker, group: group, pending: Set(known.added))
+            forAll(known.topics) { topic, finish in
+                broker.askAllPartitions(of: topic.name, inspector.position) { positions in
+                    let isWhole = positions.allSatisfy {
+                        $0.errorCode == .none && ($0.lag >= 0 || $0.startOffset < .zero)
+                    }
+                    let figures = positions.compactMap { QueueFigures($0.unknownTaggedFields) }
+                    if isWhole {
+                        add(Row(group: group, topic: topic.name, figures: QueueFigures(adding: figures)))
+                    }
+                    finish()
+                }
+            } then: {
+                done()
+            }
+        }
+    }
+
+    /// Responds with the first problem of each share group.
+    static func addProblems(to response: ListGroupsResponse, _ context: RequestContext) {
+        read(response.groups.filter { $0.protocolType == "share" }.map(\.groupID), on: context.broker) {
+            metrics in
+            var problems: NameDictionary<String> = [:]
+            for row in metrics.rows {
+                problems[row.group] = problems[row.group] ?? row.figures.problem
+            }
+            var response = response
+            for (index, group) in response.groups.enumerated() {
+                guard let problem = problems[group.groupID] else { continue }
+                response.groups[index].unknownTaggedFields = [QueueProblemField.make(text: problem)]
+            }
+            context.respond(response)
         }
     }
 
     func write(to writer: inout some MetricWriter) {
         func sum(_ name: StaticString, _ meaning: StaticString, _ figure: (QueueFigures) -> Int64) {
             writer.begin(MetricFamily(name, .gauge, meaning))
-            for row in rows { writer.sample(row.labels, row.partitions.reduce(0) { $0 &+ Int(figure($1)) }) }
+            for row in rows { writer.sample(row.labels, Int(figure(row.figures))) }
         }
         sum("dmq_share_group_waiting_records", "records that wait for a member", \.waiting)
         sum("dmq_share_group_in_flight_records", "records that members hold", \.inFlight)
@@ -73,11 +104,14 @@ struct QueueMetrics: Sendable {
             "dmq_share_group_archiving_records", "records whose dead letters are not written yet", \.archiving
         )
         sum("dmq_share_group_dead_records", "records that were rejected or ran out of attempts", \.dead)
+        sum(
+            "dmq_share_group_expired_records", "records that were deleted before they were finished",
+            \.expired)
         writer.begin(
             MetricFamily(
                 "dmq_share_group_oldest_record_age_seconds", .gauge, "age of the oldest unfinished record"))
         for row in rows {
-            writer.sample(row.labels, Double(row.partitions.map(\.oldestAgeMilliseconds).max() ?? 0) / 1000)
+            writer.sample(row.labels, Double(row.figures.oldestAgeMilliseconds) / 1000)
         }
     }
 }

@@ -6,6 +6,19 @@ internal import RecordFormat
 internal import SystemIO
 internal import Transport
 
+/// A part of the records in a ShareFetch response.
+enum DeliveredBytes: Sendable {
+    case file(FileRegion)
+    case excerpt(BufferSlice)
+
+    var byteCount: Int {
+        switch self {
+        case .file(let region): region.byteCount
+        case .excerpt(let slice): slice.byteCount
+        }
+    }
+}
+
 /// One pass of a queue over its log: admits new records, and finds the batches of the ready ones. Batches are
 /// opened only for their keys and delivery times, or to see what compaction has left of them.
 struct QueueReader {
@@ -21,6 +34,12 @@ struct QueueReader {
     private static let sliceByteCount = 256 << 10
     /// The separate parts of files in one partition's response.
     private static let regionLimit = 512
+    /// Only so many batches of a delivery are rebuilt, and no small ones, because that takes the lane's time.
+    private static let excerptLimit = 2
+    private static let smallBatchByteCount = 16 << 10
+    /// With so much memory for keys, a queue does not read records whose group's delay is not over. Records
+    /// behind those are rarely due earlier.
+    private static let earlyKeyByteCount = 16 << 20
     private static let deliverAt = Array(QueueHeader.deliverAt.utf8)
 
     // MARK: New records
@@ -35,6 +54,7 @@ struct QueueReader {
             let aborted = Dictionary(grouping: transactions, by: \.producerID)
             recordByteCount = 1 + batches.reduce(0) { $0 + $1.header.byteCount } / offsets.count
             for batch in batches where batch.offsets.upperBound > state.nextOffset {
+                if state.keyByteCount > Self.earlyKeyByteCount, dueTime(batch) > now.wallClock { return }
                 try admit(batch, aborted[batch.header.producerID] ?? [])
                 if budget <= 0 { return }
             }
@@ -42,13 +62,17 @@ struct QueueReader {
         }
     }
 
+    private func dueTime(_ batch: QueueLog.Batch) -> Int64 {
+        let delay = settings.delayMilliseconds
+        return delay > 0 ? batch.header.maxTimestamp.rawValue.addingSaturated(delay) : 0
+    }
+
     private mutating func admit(_ batch: QueueLog.Batch, _ aborted: [AbortedTransaction]) throws(LogError) {
         let header = batch.header
         let isAborted =
             header.attributes.isTransactional
             && aborted.contains { $0.firstOffset <= header.lastOffset && header.baseOffset <= $0.lastOffset }
-        let delay = settings.delayMilliseconds
-        let time = delay > 0 ? header.maxTimestamp.rawValue.addingSaturated(delay) : 0
+        let time = dueTime(batch)
         if header.attributes.isControl || isAborted {
             // Skipping is final, so it relies on no header whose CRC is unchecked.
             try log.forEachRecord(of: batch) { _ in }
@@ -92,7 +116,7 @@ struct QueueReader {
 
     /// Locks ready records for a fetch, oldest first, and adds their batches to `regions`. After an error,
     /// both are consistent and have the records found until then.
-    func fill(_ delivery: inout Delivery, _ regions: inout [FileRegion], for fetch: ShareExchange)
+    func fill(_ delivery: inout Delivery, _ regions: inout [DeliveredBytes], for fetch: ShareExchange)
         throws(LogError)
     {
         var offset: Int64 = 0
@@ -111,19 +135,33 @@ struct QueueReader {
                 let isTaken = state.acquire(batch.offsets, for: &delivery) {
                     fetch.grant($0, byteCount: batch.header.byteCount)
                 }
-                if isTaken { append(batch, to: &regions) }
+                guard isTaken else { continue }
+                if regions.count < Self.excerptLimit, let excerpt = excerpt(of: batch, for: delivery) {
+                    regions.append(.excerpt(BufferSlice(excerpt)))
+                } else {
+                    append(batch, to: &regions)
+                }
             }
         }
     }
 
-    private func append(_ batch: QueueLog.Batch, to regions: inout [FileRegion]) {
+    /// A worker that takes one job at a time would otherwise download a large batch once for each of its
+    /// records.
+    private func excerpt(of batch: QueueLog.Batch, for delivery: Delivery) -> IOBuffer? {
+        guard batch.header.byteCount > Self.smallBatchByteCount,
+            delivery.records.offsetCount * 8 <= batch.header.recordCount
+        else { return nil }
+        return log.excerpt(of: batch, delivery.records.runs(in: batch.offsets).map(\.offsets))
+    }
+
+    private func append(_ batch: QueueLog.Batch, to regions: inout [DeliveredBytes]) {
         var (position, byteCount) = (batch.position, batch.header.byteCount)
-        if let last = regions.last, last.file === batch.file,
+        if case .file(let last)? = regions.last, last.file === batch.file,
             last.position + Int64(last.byteCount) == position
         {
             (position, byteCount) = (last.position, last.byteCount + byteCount)
             regions.removeLast()
         }
-        regions.append(FileRegion(batch.file, position: position, byteCount: byteCount))
+        regions.append(.file(FileRegion(batch.file, position: position, byteCount: byteCount)))
     }
 }

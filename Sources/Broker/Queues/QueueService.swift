@@ -19,6 +19,9 @@ final class QueueService: LaneService, @unchecked Sendable {
     struct Usage {
         var queueCount = 0
         var postponedCount = 0
+        var postponedByteCount = 0
+        /// By group: the waiting fetches of members that ask the brokers in turn.
+        var turnCounts: NameDictionary<Int> = [:]
     }
 
     /// For dead letters that are not acknowledged yet.
@@ -68,16 +71,21 @@ final class QueueService: LaneService, @unchecked Sendable {
 
         let limit = BrokerSettings.shareMaximumPartitions
         var hasRoom: Bool { usage.withLock { $0.queueCount } < broker.core.settings[limit] }
-        if !hasRoom, let spare = allQueues.first(where: \.isSpare) { remove(spare) }
+        if !hasRoom { removeSpare() }
         guard hasRoom else {
-            // Clients treat most other codes as a fault of their own.
-            throw QueueRefusal(.unknownServerError, "The broker has reached \(limit.name).")
+            // The next attempt finds the room that other lanes make.
+            for lane in broker.siblings.all where lane !== broker {
+                lane.perform { $0.service(QueueService.self).removeSpare() }
+            }
+            throw QueueRefusal(.shareSessionLimitReached, "The broker has reached \(limit.name).")
         }
         usage.withLock { $0.queueCount += 1 }
         let queue = LedQueue(key, leader, self)
         queues[partition, default: [:]][key.group] = queue
         return queue
     }
+
+    private func removeSpare() { if let spare = allQueues.first(where: \.isSpare) { remove(spare) } }
 
     /// Ends a queue. Its state stays with the share coordinator.
     func remove(_ queue: LedQueue, _ refusal: QueueRefusal = QueueRefusal(.notLeaderOrFollower)) {

@@ -35,7 +35,7 @@ final class ShareExchange: @unchecked Sendable {
         var fetchRefusal: QueueRefusal?
         var acknowledgeRefusal: QueueRefusal?
         var records: [RunMap<Int16>.Run] = []
-        var regions: [FileRegion] = []
+        var regions: [DeliveredBytes] = []
     }
 
     private struct Progress {
@@ -47,7 +47,6 @@ final class ShareExchange: @unchecked Sendable {
         var loadCount = 0
         var hasRecords = false
         var mayWait = true
-        var isLongPoll = false
         var isAnswered = false
     }
 
@@ -68,15 +67,11 @@ final class ShareExchange: @unchecked Sendable {
         progress = Locked(Progress(demand: demand, outcomes: outcomes))
     }
 
-    /// Whether it continues a long poll of REST, which begins with a fetch that does not wait.
-    var isLaterTurn: Bool { !member.hasSession && progress.withLock { $0.isLongPoll } }
-
     // MARK: On the connection's lane
 
     /// - Parameter isClosing: the session ends, and the member's remaining records are released.
     func start(_ parts: [Part], waitMilliseconds: Int64, isClosing: Bool, from broker: BrokerLane) {
         if waitMilliseconds <= 0 { return visit(parts, isLast: true, isClosing: isClosing, from: broker) }
-        progress.withLock { $0.isLongPoll = true }
         timer = lane.schedule(afterMilliseconds: waitMilliseconds) { [self] in
             timer = nil
             // Partitions with less than the minimum deliver what they have.
@@ -143,14 +138,20 @@ final class ShareExchange: @unchecked Sendable {
     }
 
     private func refuse(_ part: Part, _ refusal: QueueRefusal) {
-        if !part.acknowledgements.isEmpty { note(part.id) { $0.acknowledgeRefusal = refusal } }
+        if !part.acknowledgements.isEmpty { note(part.id) { $0.acknowledgeRefusal = told(refusal) } }
         if part.isFetched { refuseFetch(of: part.id, refusal) }
+    }
+
+    /// Kafka's clients know no error for a partition beyond a limit, and treat most codes as their own fault.
+    private func told(_ refusal: QueueRefusal) -> QueueRefusal {
+        guard member.hasSession, refusal.code == .shareSessionLimitReached else { return refusal }
+        return QueueRefusal(.unknownServerError, refusal.message)
     }
 
     /// Only a change of leaders ends the wait. Other errors last, and the client would ask in a busy loop.
     func refuseFetch(of id: PartitionID, _ refusal: QueueRefusal) {
         update {
-            $0.outcomes[id, default: Outcome()].fetchRefusal = refusal
+            $0.outcomes[id, default: Outcome()].fetchRefusal = told(refusal)
             if refusal.code == .notLeaderOrFollower { $0.mayWait = false }
         }
     }

@@ -40,7 +40,7 @@ struct ShareResponder {
     func respondToFetch(_ outcomes: Outcomes) {
         var hints = LeaderHints(context, since: 0)
         var response = ShareFetchResponse(acquisitionLockTimeoutMilliseconds: lockMilliseconds)
-        var regions: [[FileRegion]] = []
+        var regions: [[DeliveredBytes]] = []
         for (id, outcome) in outcomes.sorted(by: { $0.key < $1.key }) {
             let (fetch, acknowledge) = (outcome.fetchRefusal, outcome.acknowledgeRefusal)
             let (leader, epoch) = leader(of: id, after: fetch ?? acknowledge, &hints)
@@ -86,7 +86,7 @@ struct ShareResponder {
     }
 
     /// Unlike in a Fetch response, the records of one partition may lie in several parts of files.
-    private func send(_ body: ShareFetchResponse, _ regions: [[FileRegion]]) {
+    private func send(_ body: ShareFetchResponse, _ regions: [[DeliveredBytes]]) {
         var body = body
         if context.broker.quotas.isActive {
             let byteCount = regions.joined().reduce(0) { $0 + $1.byteCount }
@@ -104,7 +104,12 @@ struct ShareResponder {
             for splice in splices {
                 let next = splice.position - MessageWriter.lengthPrefixByteCount
                 payload.append(BufferSlice(own, position..<next))
-                for region in regions[splice.token] { payload.append(region) }
+                for part in regions[splice.token] {
+                    switch part {
+                    case .file(let region): payload.append(region)
+                    case .excerpt(let slice): payload.append(slice)
+                    }
+                }
                 position = next
             }
             payload.append(BufferSlice(own, position..<own.byteCount))

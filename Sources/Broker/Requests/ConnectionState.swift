@@ -15,7 +15,7 @@ final class ConnectionState {
     var hasAskedForMetadata = false
     /// Since when its responses lack leaders because this broker has stepped down, on the lane's clock.
     var lacksLeadersSince: UInt64?
-    /// From ApiVersions; kept only for the metrics of clients.
+    /// The client library, as ApiVersions names it.
     var software: (name: String, version: String)?
     var clientInstance: ClientInstance?
     var producerWindow = ProducerWindow()

@@ -120,7 +120,9 @@ final class RequestRouter: FrameHandler, @unchecked Sendable {
     private func forwardOrServe(
         _ api: ServedAPI, _ frame: BufferSlice, _ parsed: RequestFrame, _ context: RequestContext
     ) {
-        if core.quorum.isControllerElsewhere, api.traits.contains(.controller) {
+        if core.quorum.isControllerElsewhere, api.traits.contains(.controller),
+            !MembershipHandlers.findsControllerItself(api.key, context)
+        {
             let request = ForwardedRequest(frame, context) { [self] in serve(api, frame, parsed, context) }
             return request.start()
         }

@@ -20,6 +20,8 @@ final class RemoteStorage: ServiceThreads {
         Bool
 
     let store: any ObjectStore
+    /// Whether the store has worked at the start.
+    let hasPassedCheck: Bool
     let cache: RemoteCache
     let failures: RemoteFailures
     let uploadThrottle = ReplicationThrottle()
@@ -34,7 +36,10 @@ final class RemoteStorage: ServiceThreads {
     private static let checkSeconds = 10
 
     /// - Parameter submit: replaces the threads in a simulation.
-    init(_ store: any ObjectStore, _ settings: SettingValues, logger: Logger, submit: Submit? = nil) {
+    init(
+        _ store: any ObjectStore, _ settings: SettingValues, logger: Logger, hasPassedCheck: Bool = false,
+        submit: Submit? = nil
+    ) {
         let pools = Purpose.allCases.map { purpose in
             let setting =
                 switch purpose {
@@ -53,6 +58,7 @@ final class RemoteStorage: ServiceThreads {
             return isTaken == true
         }
         self.store = store
+        self.hasPassedCheck = hasPassedCheck
         self.pools = pools
         self.submit = submit ?? onThreads
         cache = RemoteCache(settings)
@@ -60,7 +66,7 @@ final class RemoteStorage: ServiceThreads {
     }
 
     /// Opens and checks the store of a broker; nil without tiered storage. A store that is down does not keep
-    /// the broker from starting, but one that refuses it does.
+    /// the broker from starting, but one that refuses settings which have never worked does.
     static func open(_ configuration: BrokerConfiguration, logger: Logger) throws(BrokerStartError)
         -> RemoteStorage?
     {
@@ -73,11 +79,12 @@ final class RemoteStorage: ServiceThreads {
         }
         do throws(ObjectStoreError) {
             guard let store = try ObjectStores.open(settings) else { return nil }
-            if let error = check(store, name: "node-\(configuration.nodeID)") {
-                if error.kind == .refused { throw error }
+            let failure = check(store, name: "node-\(configuration.nodeID)")
+            if let error = failure {
+                if error.kind == .refused, !ProvenStore(configuration).isProven { throw error }
                 logger.log(.warn, "object store not available", [LogField("reason", error)])
             }
-            return RemoteStorage(store, settings, logger: logger)
+            return RemoteStorage(store, settings, logger: logger, hasPassedCheck: failure == nil)
         } catch {
             throw .objectStore(error.description)
         }

@@ -4,6 +4,7 @@ import { api, call, get } from './api.js';
 import { confirm, data, figures, h, link, note, omissions, show, table } from './elements.js';
 import { stateTag } from './groups.js';
 import { recordPath, topicPath } from './overview.js';
+import { settingsTable } from './settings.js';
 import { count, duration, plural } from './text.js';
 
 export const queuePath = (group) => `#/queues/${encodeURIComponent(group)}`;
@@ -36,7 +37,7 @@ export function queuesPage(view) {
                 ...recordColumns,
             ], answer.queues, {
                 label: 'Queues', state, changed: draw,
-                empty: 'There are no queues yet. A share consumer makes one, and so does dmq consume --share.',
+                empty: 'There are no queues yet. dmq queue create makes one, and so does a share consumer.',
             }));
     }
     view.every(10, async () => {
@@ -49,13 +50,21 @@ export function queuePage(view) {
     const [name] = view.parts;
     view.title(name);
     const content = h('section');
+    const settings = h('section');
+    const redriveButton = h('button', { type: 'button', disabled: true, onclick: () => redrive(name) }, 'Redrive');
     view.element.append(h('div', h('p.crumbs', h('a', { href: '#/queues' }, 'Queues')),
-        h('div.title', h('h1', data(name)), h('div.actions',
-            h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group')))), content);
+        h('div.title', h('h1', data(name)), h('div.actions', redriveButton,
+            h('button.danger', { type: 'button', onclick: () => remove(name) }, 'Delete group')))),
+    content, settings);
     view.every(5, async () => {
         const queue = await view.get(api`/api/v1/queues/${name}`);
         const { records } = queue;
         const letters = queue.settings?.['errors.deadletterqueue.topic.name'];
+        redriveButton.disabled = !letters;
+        if (queue.settings && !settings.hasChildNodes()) {
+            settings.append(h('h2', 'Settings'));
+            settingsTable(view, settings, api`/api/v1/queues/${name}/settings`, { canChange: true });
+        }
         show(content,
             figures([
                 ['Waiting', count(records.waiting), 'for a member'],
@@ -67,18 +76,19 @@ export function queuePage(view) {
             ]),
             h('ul.notes', obstacles(queue)),
             h('h2', 'Partitions'), partitionTable(queue.partitions),
-            h('h2', 'Members'), memberTable(queue.members),
-            queue.settings && [h('h2', 'Changed settings'), settingTable(queue.settings)]);
+            h('h2', 'Members'), memberTable(queue.members));
     });
 }
 
-function obstacles({ isComplete, records, partitions }) {
+function obstacles({ isComplete, records, partitions, problem }) {
     const [worst] = partitions.filter((place) => place.blockingKey !== null)
         .sort((one, other) => other.records.blocked - one.records.blocked);
     return [
         !isComplete && incomplete(),
-        records.archiving > 0 && note('warning', `${plural(records.archiving, 'dead letter')} not written yet.`,
-            'The dead-letter topic must exist, and have errors.deadletterqueue.group.enable=true.'),
+        records.archiving > 0 && note('warning', `${plural(records.archiving, 'dead letter')} not written yet.`),
+        problem && note('warning', data(problem)),
+        records.expired > 0 && note('warning',
+            `Retention or trimming has deleted ${plural(records.expired, 'unfinished record')}.`),
         records.blocked > 0 && note('advice',
             `${plural(records.blocked, 'record waits', 'records wait')} for an earlier one with the same key.`,
             worst && ['The most frequent key is ', data(worst.blockingKey), '.']),
@@ -99,10 +109,37 @@ const memberTable = (members) => table([
     { name: 'Partitions', isNumber: true, cell: (member) => count(member.partitions.length) },
 ], members, { label: 'Members', empty: 'No share consumer is running. Workers that use REST are not listed.' });
 
-const settingTable = (settings) => table([
-    { name: 'Setting', cell: ([name]) => data(name) },
-    { name: 'Value', cell: ([, value]) => data(value) },
-], Object.entries(settings), { label: 'Settings', empty: 'None. dmq config set --group changes them.' });
+function redrive(name) {
+    const path = api`/api/v1/queues/${name}/redrive`;
+    // Jobs that fail again become new letters, so only as many are sent as the preview has found.
+    let left = 0;
+    confirm('Send dead letters back', {
+        action: 'Send back',
+        preview: async () => {
+            const { sent, skipped, hasMore } = await call('POST', `${path}?preview=true&limit=100000`);
+            left = sent + skipped.length;
+            return {
+                obstacle: left === 0 ? 'There are no dead letters that were not sent back before.' : null,
+                content: [
+                    h('p', `Sends ${plural(sent, 'dead letter')} back as new records, which all readers of the topic get.`,
+                        hasMore && ' Further letters wait for the next redrive.'),
+                    skipped.length > 0 && h('p', `Skips ${count(skipped.length)}. For example, `, data(skipped[0]), '.'),
+                ],
+            };
+        },
+        run: async () => {
+            const total = { sent: 0, skipped: 0 };
+            while (left > 0) {
+                const { sent, skipped, hasMore } = await call('POST', `${path}?limit=${left}`);
+                total.sent += sent;
+                total.skipped += skipped.length;
+                left = hasMore ? left - sent - skipped.length : 0;
+            }
+            return total;
+        },
+        done: ({ sent, skipped }) => `${plural(sent, 'dead letter')} sent back, ${count(skipped)} skipped.`,
+    });
+}
 
 function remove(name) {
     confirm('Delete a share group', {

@@ -5,7 +5,7 @@ import { confirm, data, dialog, field, h, options, refusal, show, table, tag } f
 import { bytes, duration } from './text.js';
 
 const sources = {
-    TOPIC: 'this topic', BROKER: 'this broker, at run time', CLUSTER: 'all brokers, at run time',
+    TOPIC: 'this topic', GROUP: 'this queue', BROKER: 'this broker, at run time', CLUSTER: 'all brokers, at run time',
     FILE: 'settings file', DEFAULT: 'default', UNKNOWN: 'unknown',
 };
 
@@ -76,8 +76,8 @@ export function settingsTable(view, content, path, { canChange = false, effect, 
                 setting.meaning && h('p.quiet', setting.meaning.replaceAll('`', '')),
                 field('Value, with a unit if you like: 7d, 10 GiB', value),
                 h('div.actions',
-                    setting.source === 'TOPIC' && h('button', { type: 'button', onclick: () => save(null) },
-                        'Use the default'),
+                    ['TOPIC', 'GROUP'].includes(setting.source)
+                        && h('button', { type: 'button', onclick: () => save(null) }, 'Use the default'),
                     h('button', { type: 'button', onclick: () => close() }, 'Cancel'),
                     h('button.primary', 'Preview')));
         });

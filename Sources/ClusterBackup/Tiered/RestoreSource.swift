@@ -25,6 +25,12 @@ struct RestoreSource {
         let place = TopicPartition(topic: topic, partition: keys.partition)
         for segment in manifest {
             guard listed.lists(segment), let fault = check.fault(in: segment, readsRecords: false) else {
+                // A full bucket loses deleted segments before it gets the manifest without them.
+                if intactEnd == .zero, !faults.isEmpty {
+                    faults.append(
+                        "if these records had been deleted, run dmq topic trim \(topic):\(keys.partition) "
+                            + "--before-offset \(segment.startOffset)")
+                }
                 (intactEnd, doubt) = (segment.endOffset, nil)
                 continue
             }

@@ -52,6 +52,8 @@ struct ConsumerMember: Equatable {
     var assigned = PartitionSet()
     /// The partitions that the member must revoke, and may still be consuming.
     var revoking = PartitionSet()
+    /// The member epoch since which it has held each partition, as far as the replayed records tell.
+    private(set) var heldSince: [TopicID: [Int32: Int32]] = [:]
 
     init(id: String) { self.id = id }
 
@@ -85,6 +87,7 @@ struct ConsumerMember: Equatable {
         result.id = id
         result.epoch = Self.joiningEpoch
         result.previousEpoch = -1
+        result.heldSince = [:]
         return result
     }
 
@@ -114,6 +117,14 @@ struct ConsumerMember: Equatable {
     }
 
     mutating func applyAssignment(_ value: ConsumerGroupCurrentMemberAssignmentValue?) {
+        defer {
+            let before = exchange(&heldSince, with: [:])
+            for (topic, partitions) in held.topics where epoch > Self.joiningEpoch {
+                for number in partitions {
+                    heldSince[topic, default: [:]][number] = before[topic]?[number] ?? epoch
+                }
+            }
+        }
         guard let value else {
             (epoch, previousEpoch, state) = (Self.joiningEpoch, -1, .stable)
             (assigned, revoking) = (PartitionSet(), PartitionSet())

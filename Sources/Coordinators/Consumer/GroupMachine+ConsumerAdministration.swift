@@ -78,7 +78,17 @@ extension GroupMachine {
         if one.epoch < 0 && group.members.isEmpty || one.isInTransaction && !one.isNamed { return nil }
         guard let member = group.members[one.member] else { return .unknownMemberID }
         if let version = one.version, version < 9, !member.isClassic { return .unsupportedVersion }
+        if one.epoch < member.epoch, !member.isClassic, hasHeldAll(member, of: one) { return nil }
         return epochProblem(member, one.epoch)
+    }
+
+    /// A commit may cross the heartbeat that raises the member's epoch, as after each change of the group. It
+    /// counts if the member has held its partitions ever since (KIP-1251).
+    private func hasHeldAll(_ member: ConsumerMember, of one: Committer) -> Bool {
+        one.topics().allSatisfy { name, partitions in
+            let since = environment.topic(named: name).flatMap { member.heldSince[$0.id] } ?? [:]
+            return partitions.allSatisfy { since[$0] ?? .max <= one.epoch }
+        }
     }
 
     private func epochProblem(_ member: ConsumerMember, _ epoch: Int32) -> ErrorCode? {

@@ -40,6 +40,8 @@ public struct CommittedOffset: Hashable, Sendable {
     /// The topic's ID at the time of the commit, so that a recreated topic with the same name starts without
     /// offsets; `.none` if unknown.
     public var topicID = TopicID.none
+    /// Whether a mirror has committed it, and not a consumer.
+    public var isMirrored = false
 
     public init(
         offset: Offset, leaderEpoch: LeaderEpoch = .none, metadata: String = "", commitTimestamp: Int64,
@@ -59,6 +61,7 @@ public struct CommittedOffset: Hashable, Sendable {
             commitTimestamp: value.commitTimestamp,
             expireTimestamp: value.expireTimestamp >= 0 ? value.expireTimestamp : nil,
             topicID: value.topicID)
+        isMirrored = MirroredCommitField.isPresent(in: value.unknownTaggedFields)
     }
 }
 
@@ -129,10 +132,11 @@ public enum GroupRecord: CoordinatorRecord, Equatable {
             let keyBytes = try OffsetCommitKey(group: key.group, topic: key.topic, partition: key.partition)
                 .encodedVersioned(Self.offsetKeyVersion)
             guard let committed else { return CoordinatorRecordBytes(key: keyBytes, value: nil) }
-            let value = OffsetCommitValue(
+            var value = OffsetCommitValue(
                 offset: committed.offset, leaderEpoch: committed.leaderEpoch, metadata: committed.metadata,
                 commitTimestamp: committed.commitTimestamp, expireTimestamp: committed.expireTimestamp ?? -1,
                 topicID: committed.topicID)
+            if committed.isMirrored { value.unknownTaggedFields = [MirroredCommitField.make()] }
             return CoordinatorRecordBytes(
                 key: keyBytes, value: try value.encodedVersioned(Self.valueVersion(of: committed)))
         case .classicGroup(let group, let value):

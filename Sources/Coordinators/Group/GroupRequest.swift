@@ -8,6 +8,8 @@ public struct GroupCaller: Hashable, Sendable {
     public let clientHost: String
     /// The API version of the request.
     public let version: Int16
+    /// Whether a mirror of this cluster asks, and not a client.
+    public var isMirror = false
 
     public init(clientID: String, clientHost: String, version: Int16) {
         self.clientID = clientID

@@ -11,6 +11,8 @@ struct Committer {
     let epoch: Int32
     /// The API version of OffsetCommit; nil for TxnOffsetCommit.
     let version: Int16?
+    /// The partitions of the commit, by topic. They are listed only for a stale epoch.
+    let topics: () -> [(name: String, partitions: [Int32])]
 
     init(_ request: OffsetCommitRequest, _ caller: GroupCaller) {
         group = request.groupID
@@ -18,6 +20,7 @@ struct Committer {
         instance = request.groupInstanceID
         epoch = request.generationIDOrMemberEpoch
         version = caller.version
+        topics = { request.topics.map { ($0.name, $0.partitions.map(\.partitionIndex)) } }
     }
 
     init(_ request: TxnOffsetCommitRequest) {
@@ -26,6 +29,7 @@ struct Committer {
         instance = request.groupInstanceID
         epoch = request.generationID
         version = nil
+        topics = { request.topics.map { ($0.name, $0.partitions.map(\.partitionIndex)) } }
     }
 
     var isInTransaction: Bool { version == nil }
@@ -54,13 +58,14 @@ extension GroupMachine {
                     name: topic.name, topicID: topic.topicID,
                     partitions: topic.partitions.map { partition in
                         let index = partition.partitionIndex
-                        let committed = CommittedOffset(
+                        var committed = CommittedOffset(
                             offset: partition.committedOffset,
                             leaderEpoch: expires == nil ? partition.committedLeaderEpoch : .none,
                             metadata: partition.committedMetadata ?? "",
                             commitTimestamp: partition.commitTimestamp >= 0
                                 ? partition.commitTimestamp : timestamp, expireTimestamp: expires,
                             topicID: topicID)
+                        committed.isMirrored = caller.isMirror
                         let key = OffsetKey(group: request.groupID, topic: topic.name, partition: index)
                         return OffsetCommitResponse.OffsetCommitResponsePartition(
                             partitionIndex: index,
@@ -172,6 +177,7 @@ extension GroupMachine {
                 partitionIndex: partition, committedOffset: committed.offset,
                 committedLeaderEpoch: committed.leaderEpoch, metadata: committed.metadata)
             if tellsTime { told.unknownTaggedFields = [CommitTime.field(committed.commitTimestamp)] }
+            if tellsTime, committed.isMirrored { told.unknownTaggedFields.append(MirroredCommitField.make()) }
             return told
         }
         if let problem = fetchProblem(request) {

@@ -3,15 +3,25 @@ public import KafkaProtocol
 public import Queues
 public import RecordFormat
 
-/// What is done with the topics in which a share group has state. All but the first two need an empty group.
+/// What is done with the topics in which a share group has state. All but the first two need an empty group,
+/// unless they say otherwise.
 public enum ShareTopicsAction: Sendable {
     case list
     /// These added partitions have their state now, and may be assigned.
     case extend([PartitionID])
     case listForDeletion
     /// Creates the group if it is missing, and begins a group epoch, which becomes the new state epoch.
-    case add([TopicID])
+    case add([TopicID], as: Purpose = .reset)
     case remove([TopicID])
+
+    /// Why offsets are about to be set.
+    public enum Purpose: Equatable, Sendable {
+        case reset
+        /// The group may have members.
+        case purge
+        /// Partitions that get no offset begin at 0, because a failover may come before theirs is copied.
+        case mirror(replacesAll: Bool)
+    }
 }
 
 /// The response to a `ShareTopicsAction`.
@@ -20,6 +30,10 @@ public struct ShareTopics: Sendable {
     public var groupEpoch: Int32 = 0
     /// As they were before the action, sorted by name.
     public var topics: [GroupTopic] = []
+    /// The partitions that have yet to get their state, at offset 0.
+    public var added: [PartitionID] = []
+    /// Neither a member nor an administrator has come since a mirror set the offsets.
+    public var isMirrored = false
 }
 
 /// Replaying, describing, listing and deleting share groups.
@@ -40,15 +54,15 @@ extension GroupMachine {
         return ShareGroup()
     }
 
-    /// The topics in which each share group may have state.
-    public var shareGroupTopics: [(group: String, topics: [GroupTopic])] {
-        shareGroups.map { ($0.key, existing($0.value.topics)) }
-    }
+    /// A group remembers the names of so many deleted topics, in case they are created again.
+    private static let deletedTopicLimit = 100
+
+    public var shareGroupIDs: [String] { Array(shareGroups.keys) }
 
     /// The partitions that the group's topics have gained. They begin at offset 0 whatever the group's reset
     /// policy is, or the records written before their first fetch would be lost.
     func addedPartitions(ofShareGroup id: String) -> [PartitionID] {
-        (shareGroups[id]?.topics ?? [:]).flatMap { topic, known -> [PartitionID] in
+        (shareGroups[id]?.topics(in: environment) ?? [:]).flatMap { topic, known -> [PartitionID] in
             let count = environment.topic(id: topic)?.partitionCount ?? 0
             return (known..<max(known, count)).map { PartitionID(topic, $0) }
         }
@@ -58,10 +72,14 @@ extension GroupMachine {
         topics.keys.compactMap { environment.topic(id: $0) }.sorted { $0.name < $1.name }
     }
 
-    func topicsRecord(_ topics: [TopicID: Int32]) -> ShareGroupRecord {
+    func topicsRecord(_ topics: [TopicID: Int32], of group: ShareGroup) -> ShareGroupRecord {
         var value = ShareGroupStatePartitionMetadataValue()
         value.initializedTopics = existing(topics).map {
             .init(topicID: $0.id, topicName: $0.name, partitions: Array(0..<topics[$0.id, default: 0]))
+        }
+        let deleted = group.storedTopics.filter { environment.topic(named: $0.name) == nil }
+        value.initializedTopics += deleted.prefix(Self.deletedTopicLimit).map {
+            .init(topicID: $0.id, topicName: $0.name, partitions: Array(0..<$0.partitionCount))
         }
         return .topics(value)
     }
@@ -74,25 +92,29 @@ extension GroupMachine {
         guard let group = try? shareGroup(id, mayCreate: mayCreate) else {
             return ShareTopics(code: .groupIDNotFound)
         }
-        var response = ShareTopics(groupEpoch: group.metadata.epoch, topics: existing(group.topics))
+        let known = group.topics(in: environment)
+        var counts = known
+        var response = ShareTopics(groupEpoch: group.metadata.epoch, topics: existing(known))
+        response.isMirrored = group.metadata.metadataHash == ShareGroup.mirroredHash
         switch action {
-        case .list: break
+        case .list: response.added = addedPartitions(ofShareGroup: id)
         case .extend(let partitions):
-            var counts = group.topics
             for added in partitions where counts[added.topic] == added.index {
                 counts[added.topic] = added.index + 1
             }
-            if counts != group.topics { effects.records.append(.share(id, topicsRecord(counts))) }
+        case .add(let topics, let purpose):
+            guard group.members.isEmpty || purpose == .purge else { return ShareTopics(code: .nonEmptyGroup) }
+            var metadata = group.bumped
+            metadata.metadataHash = purpose == .mirror(replacesAll: true) ? ShareGroup.mirroredHash : 0
+            response.groupEpoch = metadata.epoch
+            effects.records.append(.share(id, .group(metadata)))
+            counts = group.topics(in: environment, adding: topics.compactMap { environment.topic(id: $0) })
+            if case .mirror = purpose { for topic in topics { counts[topic] = known[topic] ?? 0 } }
         case _ where !group.members.isEmpty: return ShareTopics(code: .nonEmptyGroup)
         case .listForDeletion: break
-        case .add(let topics):
-            response.groupEpoch = group.bumped.epoch
-            effects.records.append(.share(id, .group(group.bumped)))
-            let counts = group.topics(adding: topics.compactMap { environment.topic(id: $0) })
-            effects.records.append(.share(id, topicsRecord(counts)))
-        case .remove(let topics):
-            effects.records.append(.share(id, topicsRecord(group.topics.filter { !topics.contains($0.key) })))
+        case .remove(let topics): counts = known.filter { !topics.contains($0.key) }
         }
+        if counts != known { effects.records.append(.share(id, topicsRecord(counts, of: group))) }
         return response
     }
 

@@ -92,7 +92,7 @@ extension GroupMachine {
         let subscribed = NameSet(subscriptions.values.joined()).sorted().compactMap {
             environment.topic(named: $0)
         }
-        let counts = group.topics(adding: subscribed)
+        let counts = group.topics(in: environment, adding: subscribed)
         let topics = subscribed.map {
             GroupTopic(name: $0.name, id: $0.id, partitionCount: counts[$0.id] ?? 0)
         }
@@ -105,7 +105,7 @@ extension GroupMachine {
                 epoch: group.bumped.epoch, metadataHash: Int64(bitPattern: hash))
             records.append(.group(metadata))
         }
-        if counts != group.topics { records.append(topicsRecord(counts)) }
+        if counts != group.topics(in: environment) { records.append(topicsRecord(counts, of: group)) }
         let previous = group.members.mapValues(\.assigned).merging(group.target.partitions) { $1 }
         group.target = (metadata.epoch, ShareAssignment.assign(topics, to: subscriptions, previous: previous))
         // The log may refuse the records, so the next heartbeat checks again.

@@ -1,10 +1,16 @@
 internal import Base
 internal import RecordFormat
 
-/// The assignor of share groups. In each topic, all partitions get the same number of members, and each
-/// subscriber gets at least one partition. Members keep their partitions as far as the balance allows.
+/// The assignor of share groups. Every subscriber gets all partitions of a topic, so that no record waits for
+/// a busy or dead member while another is idle.
+///
+/// Beyond `pairLimit`, all partitions get the same number of members, and each subscriber gets at least one
+/// partition. Members then keep their partitions as far as the balance allows.
 enum ShareAssignment {
     static let name = "simple"
+
+    /// The most pairs of member and partition in a topic. Each fetch visits all partitions of its member.
+    static let pairLimit = 20_000
 
     /// - Parameter subscriptions: the names of topics, by member.
     static func assign(
@@ -14,8 +20,11 @@ enum ShareAssignment {
         var result = subscriptions.mapValues { _ in PartitionSet() }
         for topic in topics where topic.partitionCount > 0 {
             let members = subscriptions.filter { $0.value.contains(topic.name) }.keys.sorted()
-            let shares = divide(
-                Int(topic.partitionCount), members.map { previous[$0]?.topics[topic.id] ?? [] })
+            let count = Int(topic.partitionCount)
+            let shares: [Set<Int32>] =
+                count * members.count <= pairLimit
+                ? Array(repeating: Set(0..<topic.partitionCount), count: members.count)
+                : divide(count, members.map { previous[$0]?.topics[topic.id] ?? [] })
             for (member, share) in zip(members, shares) {
                 for partition in share { result[member]?.insert(topic.id, partition) }
             }

@@ -16,10 +16,13 @@ final class ShareGroup {
 
     /// The group type and protocol type in ListGroups.
     static let type = "share"
+    /// The metadata hash of a group whose offsets are all a mirror's. The first member replaces it.
+    static let mirroredHash: Int64 = 1
 
     private(set) var metadata = ShareGroupMetadataValue()
     /// The topics in which the group may have state, with the number of partitions that may be assigned.
-    private(set) var topics: [TopicID: Int32] = [:]
+    /// Some may be deleted.
+    private(set) var storedTopics: [GroupTopic] = []
     var members: NameDictionary<Member> = [:]
 
     /// The assignment that members get with their next heartbeats, and the group epoch that it is for.
@@ -31,9 +34,19 @@ final class ShareGroup {
 
     var state: String { members.isEmpty ? "Empty" : "Stable" }
 
-    /// `topics` and the new ones among `more`.
-    func topics(adding more: [GroupTopic]) -> [TopicID: Int32] {
-        topics.merging(more.map { ($0.id, $0.partitionCount) }) { known, _ in known }
+    /// The existing topics of the group, with the number of partitions that may be assigned. That is 0 for a
+    /// topic which was created after the group had chosen its name, so that all its partitions count as
+    /// added.
+    /// - Parameter more: topics that the group chooses now.
+    func topics(in environment: any GroupEnvironment, adding more: [GroupTopic] = []) -> [TopicID: Int32] {
+        var counts: [TopicID: Int32] = [:]
+        for topic in more { counts[topic.id] = topic.partitionCount }
+        let subscribed = members.values.flatMap(\.metadata.subscribedTopicNames)
+        for name in NameSet(subscribed + storedTopics.map(\.name)) {
+            if let topic = environment.topic(named: name) { counts[topic.id] = 0 }
+        }
+        for topic in storedTopics where counts[topic.id] != nil { counts[topic.id] = topic.partitionCount }
+        return counts
     }
 
     /// The metadata of the next group epoch.
@@ -52,9 +65,8 @@ final class ShareGroup {
             member.assigned = PartitionSet(value.assignedPartitions.map { ($0.topicID, $0.partitions) })
             members[id] = member
         case .topics(let value):
-            topics = [:]
-            for topic in value?.initializedTopics ?? [] {
-                topics[topic.topicID] = Int32(topic.partitions.count)
+            storedTopics = (value?.initializedTopics ?? []).map {
+                GroupTopic(name: $0.topicName, id: $0.topicID, partitionCount: Int32($0.partitions.count))
             }
             checkedVersion = nil
         case .group(nil), .current(_, nil), .noTarget, .noTargetEpoch: break

@@ -102,7 +102,8 @@ public final class ShareStateMachine: CoordinatorMachine {
         switch request {
         case .partition(let key, let operation):
             response = perform(operation, key, now, &effects.records)
-            if !effects.records.isEmpty, isRoundDue(now) { effects.orders.append(.shortenLog) }
+            // A request that changes nothing still adds its proof of leadership to the log.
+            if isRoundDue(now) { effects.orders.append(.shortenLog) }
         case .forgetTopics(let topics):
             effects.records = entries.keys.filter { topics.contains($0.partition.topic) }.map {
                 .snapshot($0, nil)

@@ -80,7 +80,16 @@ extension Admin {
     public func setShareGroupOffsets(
         of group: String, _ offsets: [TopicPartition: Offset]
     ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
+        try await setShareGroupOffsets(of: group, offsets, despiteMembers: false)
+    }
+
+    /// - Parameter despiteMembers: members lose the records that they hold. Only dmq's brokers allow that.
+    @_spi(Commands)
+    public func setShareGroupOffsets(
+        of group: String, _ offsets: [TopicPartition: Offset], despiteMembers: Bool
+    ) async throws(ClientError) -> [TopicPartition: Result<Void, ClientError>] {
         var request = AlterShareGroupOffsetsRequest(groupID: group)
+        if despiteMembers { request.unknownTaggedFields = [DespiteMembersField.make()] }
         for (topic, entries) in NameDictionary(grouping: offsets, by: \.key.topic) {
             request.topics.append(
                 .init(
@@ -96,6 +105,17 @@ extension Admin {
                         topic.partitions.map { (topic.topicName, $0.partitionIndex, $0.errorCode) }
                     }, .alterShareGroupOffsets, broker)
             })
+    }
+
+    /// What is wrong with the share groups of those brokers that answer.
+    @_spi(Commands)
+    public func queueProblems(at brokers: [Int32]) async -> [(group: String, problem: String)] {
+        let answers = await askEach(brokers) { (admin, broker) throws(ClientError) in
+            try await admin.ask(ListGroupsRequest.forQueueProblems, to: .node(broker), versions: 5...5) {
+                response, _ in response
+            }
+        }
+        return answers.flatMap { (try? $0.1.get())?.queueProblems ?? [] }
     }
 
     /// Deletes all that a share group without members has stored about a topic.

@@ -119,31 +119,9 @@ extension Admin {
     public func describeProducers(
         of partitions: [TopicPartition]
     ) async throws(ClientError) -> [TopicPartition: Result<[ProducerDescription], ClientError>] {
-        var results: [TopicPartition: Result<[ProducerDescription], ClientError>] = [:]
-        var byLeader: [Int32: [TopicPartition]] = [:]
-        let topics = try await describeTopics(NameSet(partitions.map(\.topic)).sorted())
-        for partition in partitions {
-            do throws(ClientError) {
-                guard let topic = topics[partition.topic] else { continue }
-                byLeader[try Self.leader(of: partition, try topic.get()), default: []].append(partition)
-            } catch {
-                results[partition] = .failure(error)
-            }
+        try await askLeaders(of: partitions) { (admin, partitions, leader) throws(ClientError) in
+            try await admin.describeProducers(of: partitions, at: leader)
         }
-        let places = byLeader
-        let answers = await askEach(Array(places.keys)) { (admin, leader) throws(ClientError) in
-            try await admin.describeProducers(of: places[leader] ?? [], at: leader)
-        }
-        for (leader, answer) in answers {
-            switch answer {
-            case .success(let found): results.merge(found) { _, new in new }
-            case .failure(let error):
-                for partition in places[leader] ?? [] {
-                    results[partition] = .failure(error.concerning(partition))
-                }
-            }
-        }
-        return results
     }
 
     private func describeProducers(

@@ -248,36 +248,12 @@ public struct Admin: Sendable {
     public func deleteRecords(
         _ offsets: [TopicPartition: Offset]
     ) async throws(ClientError) -> [TopicPartition: Result<Offset, ClientError>] {
-        // Only the leaders can do it.
-        var results: [TopicPartition: Result<Offset, ClientError>] = [:]
-        var byLeader: [Int32: [TopicPartition]] = [:]
-        for partition in offsets.keys {
-            let topic = try await client.topic(partition.topic)
-            let described = topic.partitions.first { $0.partition == partition.partition }
-            if let leader = described?.leader {
-                byLeader[leader, default: []].append(partition)
-            } else {
-                results[partition] = .failure(
-                    described?.missingLeader(of: partition.topic)
-                        ?? .unknownPartition(
-                            topic: partition.topic, partition: partition.partition,
-                            reason: "it has \(topic.partitions.count) partitions"))
-            }
+        // An unknown topic fails the whole call.
+        for name in NameSet(offsets.keys.map(\.topic)) { _ = try await client.topic(name) }
+        return try await askLeaders(of: Array(offsets.keys)) {
+            (admin, partitions, leader) throws(ClientError) in
+            try await admin.deleteRecords(partitions, offsets, at: leader)
         }
-        let partitions = byLeader
-        let answers = await askEach(Array(byLeader.keys)) { (admin, leader) throws(ClientError) in
-            try await admin.deleteRecords(partitions[leader] ?? [], offsets, at: leader)
-        }
-        for (leader, answer) in answers {
-            switch answer {
-            case .success(let found): results.merge(found) { _, new in new }
-            case .failure(let error):
-                for partition in partitions[leader] ?? [] {
-                    results[partition] = .failure(error.concerning(partition))
-                }
-            }
-        }
-        return results
     }
 
     private func deleteRecords(

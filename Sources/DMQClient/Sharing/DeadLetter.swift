@@ -13,6 +13,9 @@ public struct DeadLetter: Sendable {
     /// The dead letter with only the original's key, value and headers; nil if it has none of them, as
     /// without `errors.deadletterqueue.copy.record.enable`.
     public let content: Record?
+    /// See `QueueHeader.identity`. Letters of Kafka and of release 0.3.0 have none.
+    private let identity: String?
+    private let time: Timestamp
 
     /// Nil if the record's headers do not name a group and an original.
     public init?(_ record: Record) {
@@ -28,8 +31,18 @@ public struct DeadLetter: Sendable {
         self.offset = Offset(offset)
         deliveryCount = text(QueueHeader.deliveryCount).flatMap { Int($0) }
         reason = text(QueueHeader.message)
+        identity = text(QueueHeader.original)
+        time = record.timestamp
         var own = record
         own.headers.removeAll { $0.key.starts(with: QueueHeader.deadLetterPrefix.utf8) }
         content = own.key == nil && own.value == nil && own.headers.isEmpty ? nil : own
+    }
+
+    /// Whether the record that is at the letter's offset now is the one that was given up.
+    /// - Parameter producer: of the record's batch.
+    @_spi(Commands)
+    public func isAbout(_ record: Record, producer: ProducerID) -> Bool {
+        guard let identity else { return record.timestamp <= time }
+        return identity == QueueHeader.identity(of: record, producer: producer)
     }
 }

@@ -91,7 +91,10 @@ final class ShareFetcher: ClientMember, @unchecked Sendable {
     func demand(from session: ShareSession) -> (recordCount: Int, waitMilliseconds: Int64)? {
         guard let reader, session.canFetch else { return nil }
         let count = max(1, min(reader.recordCount ?? .max, configuration.maximumRecordCount))
-        if reader.recordCount == nil || sessions.count == 1 { return (count, configuration.waitMilliseconds) }
+        // A worker that takes one job at a time must not hold those of other brokers meanwhile.
+        if (reader.recordCount == nil && count > 1) || sessions.count == 1 {
+            return (count, configuration.waitMilliseconds)
+        }
         let mustYield = sessions.values.contains {
             !$0.isOverdue && ($0.isBusy || ($0.canFetch && $0.lastFetch < session.lastFetch))
         }

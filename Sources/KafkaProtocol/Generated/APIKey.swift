@@ -609,8 +609,8 @@ extension APIKey {
         0...0,  // 238
         0...0,  // 239
         0...0,  // 240 ManageMirror
-        0...0,  // 241 UpdateMirror
-        0...0,  // 242 MirrorProgress
+        0...1,  // 241 UpdateMirror
+        0...1,  // 242 MirrorProgress
         0...0,  // 243
         0...0,  // 244
         0...0,  // 245

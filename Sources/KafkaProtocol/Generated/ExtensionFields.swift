@@ -171,10 +171,61 @@ public enum DeadCountField {
     }
 }
 
+/// In `DescribeConfigsResponse.DescribeConfigsResult`: For a mirror: the user with whose rights a group's
+/// dead letters are written. See DeadLetterAuthor.
+public enum DeadLetterAuthorField {
+    public static let tag: UInt32 = 10002
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `AlterShareGroupOffsetsRequest`: The group may have members. They lose the records that they hold.
+public enum DespiteMembersField {
+    public static let tag: UInt32 = 10000
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
 /// In `DescribeLogDirsResponse.DescribeLogDirsResult`: Why the directory should hold no leaders: 1 slow, 2
 /// hanging, 3 full. Left out while it is well.
 public enum DirectoryTroubleField {
     public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
+    public static func make(_ number: Int64) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, number: number)
+    }
+
+    /// Nil without the field.
+    public static func read(_ fields: [UnknownTaggedField]) -> Int64? {
+        fields.number(tag: tag)
+    }
+}
+
+/// In `ReadShareGroupStateResponse.PartitionResult`: The number of records that the log has deleted before
+/// they were finished.
+/// In `ShareSnapshotValue`: The number of records that the log has deleted before they were finished.
+/// In `ShareUpdateValue`: The number of records that the log has deleted before they were finished.
+/// In `WriteShareGroupStateRequest.PartitionData`: The number of records that the log has deleted before
+/// they were finished.
+public enum ExpiredCountField {
+    public static let tag: UInt32 = 10027
 
     /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian.
     public static func make(_ number: Int64) -> UnknownTaggedField {
@@ -313,6 +364,26 @@ public enum LogEndField {
     }
 }
 
+/// In `ReadShareGroupStateResponse.PartitionResult`: The leader epochs of the log that the state refers to:
+/// see LogLineage.
+/// In `ShareSnapshotValue`: The leader epochs of the log that the state refers to: see LogLineage.
+/// In `ShareUpdateValue`: The leader epochs of the log that the state refers to: see LogLineage.
+/// In `WriteShareGroupStateRequest.PartitionData`: The leader epochs of the log that the state refers to:
+/// see LogLineage.
+public enum LogLineageField {
+    public static let tag: UInt32 = 10028
+
+    /// The field, for `unknownTaggedFields`. Its value has eight bytes, big endian, for each number.
+    public static func make(numbers: [Int64]) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, numbers: numbers)
+    }
+
+    /// Nil without the field.
+    public static func numbers(in fields: [UnknownTaggedField]) -> [Int64]? {
+        fields.numbers(tag: tag)
+    }
+}
+
 /// In `DescribeLogDirsResponse.DescribeLogDirsResult`: The number of committed records that the replicas in
 /// this directory have recently truncated.
 public enum LostRecordsField {
@@ -346,6 +417,23 @@ public enum MetadataOffsetField {
     /// Nil without the field.
     public static func read(_ fields: [UnknownTaggedField]) -> Offset? {
         fields.number(tag: tag).map { Offset($0) }
+    }
+}
+
+/// In `OffsetFetchResponse.OffsetFetchResponsePartitions`: A mirror has committed the offset, and not a
+/// consumer.
+/// In `OffsetCommitValue`: A mirror has committed the offset, and not a consumer.
+public enum MirroredCommitField {
+    public static let tag: UInt32 = 10001
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
     }
 }
 
@@ -482,6 +570,38 @@ public enum QueueFiguresField {
 /// partitions, not as the coordinator of the groups.
 public enum QueueLeaderQuestionField {
     public static let tag: UInt32 = 10024
+
+    /// The field, for `unknownTaggedFields`. Its value has no bytes.
+    public static func make() -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: [])
+    }
+
+    /// Whether the field is present.
+    public static func isPresent(in fields: [UnknownTaggedField]) -> Bool {
+        fields.bytes(tag: tag) != nil
+    }
+}
+
+/// In `DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponsePartition`: What holds a queue up
+/// or endangers its records.
+/// In `ListGroupsResponse.ListedGroup`: What holds a queue up or endangers its records.
+public enum QueueProblemField {
+    public static let tag: UInt32 = 10029
+
+    /// The field, for `unknownTaggedFields`. Its value has the text in UTF-8.
+    public static func make(text: String) -> UnknownTaggedField {
+        UnknownTaggedField(tag: tag, bytes: Array(text.utf8))
+    }
+
+    /// Nil without the field.
+    public static func text(in fields: [UnknownTaggedField]) -> String? {
+        fields.bytes(tag: tag).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// In `ListGroupsRequest`: Asks for the problems of share groups.
+public enum QueueProblemQuestionField {
+    public static let tag: UInt32 = 10029
 
     /// The field, for `unknownTaggedFields`. Its value has no bytes.
     public static func make() -> UnknownTaggedField {

@@ -7,10 +7,10 @@ public import RecordFormat
 /// Between brokers: asks how far a mirror's partitions are, or commits offsets of its groups. An API of
 /// dmq's own.
 ///
-/// Request of the API MirrorProgress, version 0, flexible from 0.
+/// Request of the API MirrorProgress, versions 0-1, flexible from 0.
 public struct MirrorProgressRequest: RequestMessage {
     public static let name: StaticString = "MirrorProgressRequest"
-    public static let versions: ClosedRange<Int16> = 0...0
+    public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
     public static let apiKey = APIKey.mirrorProgress
     /// What answers it.
@@ -67,29 +67,42 @@ public struct MirrorProgressRequest: RequestMessage {
         /// In all versions.
         public var commits: [Commit]
 
+        /// In versions 1+.
+        public var isShared: Bool
+
         /// Tagged fields that this code does not know, by rising tags.
         public var unknownTaggedFields: [UnknownTaggedField] = []
 
         public init(
             groupID: String = "",
-            commits: [Commit] = []
+            commits: [Commit] = [],
+            isShared: Bool = false
         ) {
             self.groupID = groupID
             self.commits = commits
+            self.isShared = isShared
         }
 
         @_optimize(none)
         public init(from reader: inout MessageReader) throws(ProtocolError) {
             self.init()
+            let version = reader.version
             groupID = try reader.string("groupID")
             commits = try reader.structures("commits")
+            if version == 1 { isShared = try reader.bool("isShared") }
             unknownTaggedFields = try reader.taggedFields()
         }
 
         @_optimize(none)
         public func encode(to writer: inout MessageWriter) throws(ProtocolError) {
+            let version = writer.version
             try writer.string(groupID, "groupID")
             try writer.structures(commits, "commits")
+            if version == 1 {
+                writer.bool(isShared)
+            } else if isShared {
+                throw writer.cannotCarry("isShared")
+            }
             try writer.taggedFields(unknownTaggedFields)
         }
 
@@ -97,6 +110,7 @@ public struct MirrorProgressRequest: RequestMessage {
         public static func == (lhs: Self, rhs: Self) -> Bool {
             if lhs.groupID != rhs.groupID { return false }
             if lhs.commits != rhs.commits { return false }
+            if lhs.isShared != rhs.isShared { return false }
             if lhs.unknownTaggedFields != rhs.unknownTaggedFields { return false }
             return true
         }
@@ -171,10 +185,10 @@ public struct MirrorProgressRequest: RequestMessage {
 /// Between brokers: asks how far a mirror's partitions are, or commits offsets of its groups. An API of
 /// dmq's own.
 ///
-/// Response of the API MirrorProgress, version 0, flexible from 0.
+/// Response of the API MirrorProgress, versions 0-1, flexible from 0.
 public struct MirrorProgressResponse: ResponseMessage {
     public static let name: StaticString = "MirrorProgressResponse"
-    public static let versions: ClosedRange<Int16> = 0...0
+    public static let versions: ClosedRange<Int16> = 0...1
     public static let firstFlexibleVersion: Int16 = 0
     public static let apiKey = APIKey.mirrorProgress
     public static let minimumByteCount = 33

@@ -6,6 +6,8 @@ internal import WebClient
 /// Gets credentials from their source. Files are read each time, because their tokens are rotated.
 struct CredentialLoader {
     let pool: ConnectionPool
+    /// The CAs of the store apply only to its own host, which may also serve credentials, as MinIO does.
+    let storeHost: String
     let authorities: String?
 
     private static let maximumFileByteCount = 1 << 20
@@ -38,10 +40,9 @@ struct CredentialLoader {
             let roles = url + "/latest/meta-data/iam/security-credentials/"
             let role = PercentText.encode(Self.text(try ask(roles, headers: headers)), keeping: "-._+=,@")
             return try askAgent(roles + role, headers: headers)
-        case .container(let url, let tokenPath):
-            guard let tokenPath else { return try askAgent(url, headers: []) }
-            let token = try Self.read(tokenPath)
-            return try askAgent(url, headers: ["Authorization: \(token)"])
+        case .container(let url, let tokenPath, var token):
+            if let tokenPath { token = try Self.read(tokenPath) }
+            return try askAgent(url, headers: token.map { ["Authorization: \($0)"] } ?? [])
         }
     }
 
@@ -79,7 +80,9 @@ struct CredentialLoader {
         request.method = method
         request.headers = headers
         request.content = content
-        request.authorities = authorities
+        if Self.hostName(url.split(separator: "/").dropFirst().first ?? "") == Self.hostName(storeHost[...]) {
+            request.authorities = authorities
+        }
         request.usesProxy = usesProxy
         let transfer = Transfer(pool)
         try pool.send(request, transfer, server: subject)
@@ -88,6 +91,10 @@ struct CredentialLoader {
                 fault.kind == .unavailable ? .unavailable : .refused, "\(subject): \(fault.summary)")
         }
         return transfer.body
+    }
+
+    private static func hostName(_ authority: Substring) -> String {
+        authority.prefix { $0 != (authority.first == "[" ? "]" : ":") }.lowercased()
     }
 
     private static func temporary(

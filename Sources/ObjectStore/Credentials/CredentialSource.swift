@@ -8,8 +8,8 @@ enum CredentialSource: Equatable {
     case webIdentity(url: String, role: String, session: String, tokenPath: String)
     /// Version 2 of EC2's instance metadata service.
     case instance(url: String)
-    /// The agents of ECS and of EKS Pod Identity.
-    case container(url: String, tokenPath: String?)
+    /// The agents of ECS and of EKS Pod Identity. As in AWS's SDKs, the file goes before the token.
+    case container(url: String, tokenPath: String?, token: String? = nil)
 
     init(_ options: StoreOptions) throws(ObjectStoreError) {
         let settings = options.settings
@@ -52,7 +52,8 @@ enum CredentialSource: Equatable {
             self = .container(
                 url: try options.serviceURL(or: "AWS_CONTAINER_CREDENTIALS_FULL_URI", usual: usual),
                 tokenPath: options.text(
-                    BrokerSettings.storeCredentialsFile, or: "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"))
+                    BrokerSettings.storeCredentialsFile, or: "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+                token: options.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"))
         }
     }
 }

@@ -25,10 +25,14 @@ final class S3Client: Sendable {
     private let credentials: CredentialCache
     private let authorities: String?
     private let retryCount: Int
+    private let throttledRetryCount: Int
+    private let uploadHeaders: [String: String]
     private let clock = SystemClock()
 
     /// The pause before the first retry, and the limit for its doublings.
     private static let pauseMilliseconds: ClosedRange<UInt64> = 100...5000
+    /// A command repeats a throttled request so many times as often: for about a minute by default.
+    private static let throttledRetryFactor = 5
 
     init(_ address: S3Address, _ options: StoreOptions) throws(ObjectStoreError) {
         let source = try CredentialSource(options)
@@ -37,7 +41,9 @@ final class S3Client: Sendable {
         self.pool = pool
         authorities = options.text(BrokerSettings.storeAuthorities)
         retryCount = options.settings[BrokerSettings.storeRetries]
-        let loader = CredentialLoader(pool: pool, authorities: authorities)
+        throttledRetryCount = retryCount * (options.outlastsThrottling ? Self.throttledRetryFactor : 1)
+        uploadHeaders = try options.encryptionHeaders()
+        let loader = CredentialLoader(pool: pool, storeHost: address.host, authorities: authorities)
         credentials = CredentialCache(clock: SystemClock()) { () throws(ObjectStoreError) in
             try loader.load(source)
         }
@@ -52,30 +58,33 @@ final class S3Client: Sendable {
         if let key = request.key { try checkKey(key) }
         var failureCount = 0
         while true {
+            var throttle: UInt64?
             do throws(ObjectStoreError) {
                 return try activity.request(request.operation) { () throws(ObjectStoreError) -> Value in
-                    try interpret(attempt(request))
+                    try interpret(attempt(request, throttle: &throttle))
                 }
             } catch {
-                guard error.kind == .unavailable || error.kind == .damaged, failureCount < retryCount else {
+                let limit = throttle == nil ? retryCount : throttledRetryCount
+                guard error.kind == .unavailable || error.kind == .damaged, failureCount < limit else {
                     let subject = request.key.map { "\(address.url)/\($0)" } ?? address.url
                     throw ObjectStoreError(error.kind, "\(request.operation.rawValue) \(subject): \(error)")
                 }
             }
             let pause = min(
-                Self.pauseMilliseconds.lowerBound << failureCount, Self.pauseMilliseconds.upperBound)
+                Self.pauseMilliseconds.lowerBound << min(failureCount, 16), Self.pauseMilliseconds.upperBound)
             // Requests that failed together are not to return together.
-            activity.wait(milliseconds: pause / 2 + SystemRandom.seed() % pause)
+            activity.wait(milliseconds: max(pause / 2, throttle ?? 0) + SystemRandom.seed() % pause)
             failureCount += 1
         }
     }
 
-    private func attempt(_ request: Request) throws(ObjectStoreError) -> Transfer {
+    /// - Parameter throttle: gets `S3Fault.throttleMilliseconds`.
+    private func attempt(_ request: Request, throttle: inout UInt64?) throws(ObjectStoreError) -> Transfer {
         let keys = try credentials.current()
         let (method, permission) = request.operation.terms
         var signed = SignedRequest(
             method: method, path: address.path(of: request.key), query: request.query,
-            headers: request.headers)
+            headers: request.headers.merging(request.operation == .put ? uploadHeaders : [:]) { $1 })
         // The signed headers have the content's checksum. SHA-256 would cost more than the whole upload.
         if request.content != nil { signed.contentHash = "UNSIGNED-PAYLOAD" }
         let server = "\(address.scheme)://\(address.host)"
@@ -94,6 +103,7 @@ final class S3Client: Sendable {
 
         guard let fault = S3Fault(status: transfer.status, headers: transfer.headers, body: transfer.body)
         else { return transfer }
+        throttle = fault.throttleMilliseconds
         let error = fault.error(address, permission: permission, origin: keys.origin)
         if fault.blamesCredentials {
             throw credentials.replace(keys) ? ObjectStoreError(.unavailable, error.description) : error

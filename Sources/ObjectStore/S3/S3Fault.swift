@@ -9,6 +9,15 @@ struct S3Fault {
     let code: String
     /// Where the bucket is, if the server tells.
     private let region: String?
+    /// The pause that a throttling server asks for, or 0; nil if it does not throttle.
+    let throttleMilliseconds: UInt64?
+    private let blamesEncryptionKey: Bool
+
+    private static let throttlingCodes = [
+        "SlowDown", "Throttling", "ThrottlingException", "KMS.ThrottlingException", "RequestLimitExceeded",
+    ]
+    /// With longer pauses, the retries of one request could outlast the lock of a backup.
+    private static let longestThrottleSeconds: UInt64 = 10
 
     /// Nil for a success. Servers that fail after they have sent the status put an error into the body.
     init?(status: Int, headers: [String: String], body: [UInt8]) {
@@ -22,6 +31,11 @@ struct S3Fault {
         self.status = status
         code = word(error?["Code"]?.text) ?? ""
         region = word(headers["x-amz-bucket-region"] ?? error?["Region"]?.text)
+        let seconds = status == 429 || status == 503 ? headers["retry-after"].flatMap { UInt64($0) } : nil
+        let isThrottled = status == 429 || seconds != nil || Self.throttlingCodes.contains(code)
+        throttleMilliseconds = isThrottled ? min(seconds ?? 0, Self.longestThrottleSeconds) * 1000 : nil
+        let words = (error?["Message"]?.text ?? "").split(separator: " ")
+        blamesEncryptionKey = words.contains { $0.hasPrefix("kms:") }
     }
 
     /// Whether newer credentials could help.
@@ -37,8 +51,8 @@ struct S3Fault {
         switch code {
         case "NoSuchKey": .notFound
         case "BadDigest", "XAmzContentChecksumMismatch": .damaged
-        case "RequestTimeout", "IncompleteBody", "Throttling", "IDPCommunicationError": .unavailable
-        default: isPassing ? .unavailable : .refused
+        case "RequestTimeout", "IncompleteBody", "IDPCommunicationError": .unavailable
+        default: isPassing || throttleMilliseconds != nil ? .unavailable : .refused
         }
     }
 
@@ -63,6 +77,14 @@ struct S3Fault {
             case "InvalidAccessKeyId": "the server does not know the access key from \(origin)"
             case "SignatureDoesNotMatch": "the secret access key from \(origin) is wrong"
             case "ExpiredToken", "InvalidToken": "the session token from \(origin) is not valid"
+            case _ where blamesEncryptionKey:
+                "allow kms:GenerateDataKey and kms:Decrypt on the bucket's key "
+                    + "for the credentials from \(origin)"
+            case _ where code.hasPrefix("KMS.") && kind == .refused:
+                "check that the KMS key exists and is enabled"
+            case "AccessDenied" where permission == "s3:PutObject":
+                "allow \(permission) for the credentials from \(origin), or set "
+                    + "\(BrokerSettings.storeEncryption.name) if the bucket's policy demands encryption"
             case "AccessDenied": "allow \(permission) for the credentials from \(origin)"
             case "RequestTimeTooSkewed": "set this machine's clock"
             case "AuthorizationHeaderMalformed": "check \(BrokerSettings.storeRegion.name)"

@@ -59,7 +59,25 @@ public struct AlterPartitionReassignments: ControllerCommand {
                 outcomes.append(PartitionOutcome(partition: target.partition, refusal: error))
             }
         }
-        return Decision(outcomes, records: records, isAtomic: false)
+        let accepted = zip(targets, outcomes).filter { $1.refusal == nil }.map(\.0)
+        let marks = isByHand && !context.hasKafkaNode ? Self.relief(by: accepted, image) : []
+        return Decision(outcomes, records: marks + records, isAtomic: false)
+    }
+
+    /// Marks the brokers that only lose replicas, and unmarks those that get any. Tools empty a broker in
+    /// many steps, so the first one counts.
+    private static func relief(by targets: [Target], _ image: MetadataImage) -> [MetadataRecord] {
+        var (losing, gaining): (Set<Int32>, Set<Int32>) = ([], [])
+        for target in targets {
+            guard let wanted = target.replicas, let (_, partition) = try? image.find(target.partition) else {
+                continue
+            }
+            losing.formUnion(partition.replicas.filter { !wanted.contains($0) && image.brokers[$0] != nil })
+            gaining.formUnion(wanted.filter { !partition.replicas.contains($0) })
+        }
+        var state = image.balancer
+        state.relieved = state.relieved.union(losing).subtracting(gaining)
+        return state.records(since: image.balancer)
     }
 
     private func record(

@@ -32,6 +32,7 @@ public struct DemoteBroker: ControllerCommand {
             partition.inSyncReplicas.contains(id) || partition.eligibleLeaders.contains(id)
         } _: { transition in
             transition.keepsLeader = true
+            transition.spreadsLeaders = true
         }
         let elections = changes.count { record in
             if case .partitionChange(let change) = record { change.leader >= 0 } else { false }

@@ -66,6 +66,8 @@ struct PartitionTransition {
     var newDirectory: (replica: Int32, directory: DirectoryID)?
     /// Whether a leader in controlled shutdown stays leader and in sync if no other replica can take over.
     var keepsLeader = false
+    /// Whether a demoted leader gives way to a preferred replica that is no worse.
+    var spreadsLeaders = false
     /// Whether the leader epoch is increased even if the leader stays the same.
     var startsEpoch = false
     /// Whether to clear the eligible leaders, because they may no longer have all committed records.
@@ -217,6 +219,16 @@ struct PartitionTransition {
             return Choice(leader: first)
         }
         if let successor, candidates.contains(successor) { return Choice(leader: successor) }
+        // When all brokers have had faults, the last to fail or the first to recover must not lead
+        // everything.
+        if isCandidate(present), next.replicas.contains(present), condition(present) > .healthy {
+            if spreadsLeaders, condition(present) <= .slow, let first = next.replicas.first,
+                candidates.contains(first)
+            {
+                return Choice(leader: first)
+            }
+            if condition(present) <= .resting { return Choice(leader: present) }
+        }
         if candidates.contains(present) { return Choice(leader: present) }
         if let first = candidates.first { return Choice(leader: first) }
         if keepsLeader, next.replicas.contains(present), partition.inSyncReplicas.contains(present) {

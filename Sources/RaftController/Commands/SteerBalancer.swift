@@ -12,7 +12,8 @@ public enum SteerBalancer: ControllerCommand {
     case cancel
     case drain(Int32, replacement: Int32?)
     case endDrain(Int32)
-    /// Lets the balancer move the partitions of these topics that were placed by hand; nil: of all topics.
+    /// Lets the balancer move the partitions of these topics that were placed by hand; nil: of all topics,
+    /// and it may fill the brokers that were emptied by hand.
     case release([String]?)
     /// From the balancer itself: the brokers that it is filling, and the run that it has completed, if any.
     case progress(filling: Set<Int32>, completed: BalancerImage.Run?)
@@ -43,8 +44,10 @@ public enum SteerBalancer: ControllerCommand {
         case .drain(let id, let replacement):
             try Self.checkDrain(id, replacement, image)
             state.drains[id] = BalancerImage.Drain(replacement: replacement)
-        case .endDrain(let id): state.drains[id] = nil
-        case .release: break
+        case .endDrain(let id):
+            state.drains[id] = nil
+            state.relieved.remove(id)
+        case .release(let names): if names == nil { state.relieved = [] }
         case .progress(let filling, let completed):
             state.filling = filling
             if state.run == completed { state.run = nil }

@@ -77,6 +77,22 @@ public struct UpdateFeatures: ControllerCommand {
         func refusal(_ reason: String) -> CommandRefusal {
             CommandRefusal(.invalidUpdateVersion, "\(change.feature) cannot be \(change.level): \(reason)")
         }
+        func checkDirection(from current: Int16) throws(CommandRefusal) {
+            if change.direction == .upgrade, change.level < current {
+                throw refusal("it is at \(current), and going back must be asked for as a downgrade")
+            }
+            if change.direction != .upgrade, change.level > current {
+                throw refusal("it is at \(current), which is less: ask for an upgrade")
+            }
+        }
+        if let levels = ClusterFeature.tolerated[change.feature] {
+            guard levels.contains(change.level) else {
+                throw refusal("it has the levels 0 to \(levels.upperBound)")
+            }
+            let current = image.features[change.feature] ?? 0
+            try checkDirection(from: current)
+            return change.level != current
+        }
         guard let feature = ClusterFeature(rawValue: change.feature) else {
             throw CommandRefusal(
                 .invalidUpdateVersion,
@@ -101,21 +117,12 @@ public struct UpdateFeatures: ControllerCommand {
                         + "upgrade it, or unregister it if it is gone")
             }
         }
-        switch change.direction {
-        case .upgrade:
-            if change.level < current {
-                throw refusal("it is at \(current), and going back must be asked for as a downgrade")
-            }
-        case .safeDowngrade, .unsafeDowngrade:
-            if change.level > current {
-                throw refusal("it is at \(current), which is less: ask for an upgrade")
-            }
-            if feature == .metadataVersion,
-                !MetadataVersion(current).isLossless(backTo: MetadataVersion(change.level))
-            {
-                throw refusal(
-                    "it is at \(current), and records have fields by now that \(change.level) lacks")
-            }
+        try checkDirection(from: current)
+        if feature == .metadataVersion, change.level < current,
+            !MetadataVersion(current).isLossless(backTo: MetadataVersion(change.level))
+        {
+            throw refusal(
+                "it is at \(current), and records have fields by now that \(change.level) lacks")
         }
         return true
     }

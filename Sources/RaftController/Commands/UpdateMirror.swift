@@ -29,6 +29,13 @@ public struct UpdateMirror: ControllerCommand {
             records += try Self.change(topic, image, &context)
             try context.checkCount(records.count)
         }
+        for group in update.groups {
+            records.append(MirroredGroup.record(group.name, mirror: update.name))
+            records += DeadLetterAuthor.records(group.author.map(DeadLetterAuthor.init), group: group.name)
+            records += try Self.alter(
+                ConfigurationResource(.group, group.name), group.settings.map { ($0.name, $0.value) }, image,
+                &context)
+        }
         records += try changeRules(of: mirror, image, &context)
         let (owner, revision) = (MirrorsImage.Owner.mirror(update.name), context.nextOffset.rawValue)
         if update.removesMirror {
@@ -80,15 +87,23 @@ public struct UpdateMirror: ControllerCommand {
                 records.append(.partitionChange(record))
             }
         }
-        if change.settings.isEmpty { return records }
-        let settings = change.settings.map {
+        let values = change.settings.map { ($0.name, $0.value) }
+        return try records + alter(.topic(topic.name), values, image, &context)
+    }
+
+    private static func alter(
+        _ resource: ConfigurationResource, _ values: [(name: String, value: String?)], _ image: MetadataImage,
+        _ context: inout DecisionContext
+    ) throws(CommandRefusal) -> [MetadataRecord] {
+        if values.isEmpty { return [] }
+        let settings = values.map {
             IncrementalAlterConfigurations.Change(
                 name: $0.name, operation: $0.value == nil ? .delete : .set, value: $0.value)
         }
-        let decision = try IncrementalAlterConfigurations([.init(.topic(topic.name), settings)]).decide(
+        let decision = try IncrementalAlterConfigurations([.init(resource, settings)]).decide(
             image, &context)
         if let refusal = decision.outcome.first?.refusal { throw refusal }
-        return records + decision.records
+        return decision.records
     }
 
     private static func create(

@@ -7,7 +7,7 @@ internal import SystemIO
 
 /// Connects the Raft state machine, `RaftNode`, to the disk and the network. The driver performs the writes
 /// and sends that `RaftNode` requests, in order, and reports when they are done. Runs on the controller's
-/// thread.
+/// thread. The file is long because each input and effect needs the `RaftNode`, which stays private to it.
 final class QuorumDriver: PartitionLogObserver {
     let log: MetadataLog
     let member: QuorumMember
@@ -31,6 +31,7 @@ final class QuorumDriver: PartitionLogObserver {
     private var highWatermark = Offset.zero
     private var reportedOffset = Offset.zero
     private var isRunning = false
+    private(set) var diskDelay = DiskDelay()
     /// Incremented when `node` is replaced or discarded, so that the old node's pending actions are dropped.
     private var life = 0
     /// Whether log appends are made as the leader. This follows the role of `node` with a delay, because the
@@ -100,6 +101,7 @@ final class QuorumDriver: PartitionLogObserver {
         let stored = log.stateWriter.stored.file
         let view = try log.view(loaded, configured: member.configuredVoters)
         let promise = try log.promise(of: member.replica, view)
+        diskDelay = DiskDelay()
         unsynced = Backlog()
         appendsAsLeader = false
         resumeTime = nil
@@ -168,11 +170,16 @@ final class QuorumDriver: PartitionLogObserver {
             resumeTime = now + Self.resumeInterval
             resume()
         }
+        updateDiskDelay()
         node?.tick(now: now)
         run()
     }
 
     func receive(_ message: RaftMessage) {
+        if case .voteAnswer(let vote) = message.body, vote.isGranted, !vote.isPreVote {
+            diskDelay.noteVote(now: now)
+        }
+        updateDiskDelay()
         node?.step(message, now: now)
         run()
     }
@@ -284,7 +291,11 @@ final class QuorumDriver: PartitionLogObserver {
             last = first.ticket
             _ = unsynced.removeFirst()
         }
-        if let last { node?.complete(.logSynced(last), now: now) }
+        if let last {
+            diskDelay.end(.log, now: now)
+            updateDiskDelay()
+            node?.complete(.logSynced(last), now: now)
+        }
         if !unread.isEmpty {
             let waiting = unread
             unread = []
@@ -308,6 +319,7 @@ final class QuorumDriver: PartitionLogObserver {
             let life = life
             for effect in effects where life == self.life { perform(effect) }
         }
+        if unsynced.first == nil { diskDelay.end(.log, now: now) } else { diskDelay.begin(.log, now: now) }
         guard node != nil else { return }
         if let damage {
             leave(becauseOf: damage)
@@ -329,7 +341,9 @@ final class QuorumDriver: PartitionLogObserver {
             do { try log.deleteRecords(before: Offset(raft: offset)) } catch {
                 logger.log(.error, "old metadata log segments not deleted", [LogField("reason", error)])
             }
-        case .send(let message): send(message)
+        case .send(let message):
+            if case .vote(let vote) = message.body, !vote.isPreVote { diskDelay.noteVoteRequest(now: now) }
+            send(message)
         case .writeSnapshot(let id, let position, let bytes):
             do { try log.snapshots.writePart(MetadataSnapshotID(id), bytes, at: position) } catch {
                 snapshotFailed(id, "\(error)")
@@ -371,7 +385,11 @@ final class QuorumDriver: PartitionLogObserver {
         delegate?.quorumRoleChanged(isLeader: role == .leader, epoch: epoch, leaderID: leaderID)
     }
 
+    private func updateDiskDelay() { node?.diskDelay = diskDelay.current(now: now) }
+
     private func persist(_ promise: QuorumPromise, _ token: PersistToken) {
+        let mayGoOn = log.stateWriter.onlyAddsLeader(QuorumState(promise))
+        diskDelay.begin(.electionState, now: now)
         log.stateWriter.write(QuorumState(promise)) { [weak self, life] error in
             guard let self, life == self.life else { return }
             if let error {
@@ -379,9 +397,12 @@ final class QuorumDriver: PartitionLogObserver {
                 let remedy = "repair the disk and restart the node"
                 return fail(because: "quorum-state cannot be written: \(error); \(remedy)")
             }
-            node?.complete(.persisted(token), now: now)
+            diskDelay.end(.electionState, now: now)
+            updateDiskDelay()
+            if !mayGoOn { node?.complete(.persisted(token), now: now) }
             run()
         }
+        if mayGoOn { node?.complete(.persisted(token), now: now) }
     }
 
     private func append(_ batches: [RaftBatch], _ ticket: LogTicket) {

@@ -11,6 +11,8 @@ final class QuorumStateWriter {
     private(set) var isWriting = false
     /// What the disk has.
     var stored: StoredElectionState
+    /// The write that waits for the running one.
+    private var next: (() -> Void)?
     private let folder: MetadataFolder
     private var directory: LogDirectory { folder.directory }
 
@@ -19,9 +21,24 @@ final class QuorumStateWriter {
         self.stored = stored
     }
 
-    /// An I/O error fails the log directory. Writes may not overlap.
+    /// Whether the disk has the epoch and the vote of `state` already. Raft need not wait for such a write:
+    /// the vote keeps the node from voting again in that epoch, and it can learn the leader from the others.
+    func onlyAddsLeader(_ state: QuorumState) -> Bool {
+        guard submit != nil, !isWriting, let known = stored.confirmed, known.votedID != nil else {
+            return false
+        }
+        return (known.leaderEpoch, known.votedID, known.votedDirectoryID) == (
+            state.leaderEpoch, state.votedID, state.votedDirectoryID
+        )
+    }
+
+    /// An I/O error fails the log directory. At most one write may wait for another.
     /// - Parameter done: called on the lane when `state` is durable, or with the error.
     func write(_ state: QuorumState, done: @escaping (StateFileError?) -> Void) {
+        if isWriting {
+            next = { [unowned self] in write(state, done: done) }
+            return
+        }
         let failure = Locked<StateFileError?>(nil)
         let work: @Sendable () -> Void = { [folder, directory] in
             directory.activity.measure {
@@ -35,7 +52,9 @@ final class QuorumStateWriter {
             let error = failure.withLock { $0 }
             if case .io(let reason)? = error { directory.fail(reason) }
             if error == nil { stored = StoredElectionState(state) }
+            let waiting = next.take()
             done(error)
+            if error == nil { waiting?() }
         }
         guard let submit else {
             work()

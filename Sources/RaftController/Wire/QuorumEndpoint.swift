@@ -111,13 +111,19 @@ public final class QuorumEndpoint: QuorumMessenger {
     }
 
     /// When `expire` must be called next, in nanoseconds of the monotonic clock.
-    var nextDeadlineNanoseconds: UInt64? { arrivals.first?.deadlineNanoseconds }
+    var nextDeadlineNanoseconds: UInt64? { arrivals.first.map { $0.deadlineNanoseconds + heldNanoseconds } }
+
+    /// Responses wait for a write of `quorum-state`, which a slow disk can draw out beyond the time-out.
+    private var heldNanoseconds: UInt64 {
+        driver.log.stateWriter.isWriting
+            ? UInt64(driver.diskDelay.current(now: driver.now).wholeNanoseconds) : 0
+    }
 
     /// Responds with REQUEST_TIMED_OUT to the requests that Raft has not answered in time.
     func expire() {
         let now = timeSource.monotonicNanoseconds()
         while let first = arrivals.first {
-            if waiting[first.number] != nil, first.deadlineNanoseconds > now { return }
+            if waiting[first.number] != nil, first.deadlineNanoseconds + heldNanoseconds > now { return }
             _ = arrivals.removeFirst()
             guard let forgotten = waiting.removeValue(forKey: first.number) else { continue }
             forgotten.respond(QuorumWire.refusal(of: forgotten.request, .requestTimedOut))

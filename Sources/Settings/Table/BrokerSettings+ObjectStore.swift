@@ -12,6 +12,13 @@ public enum StoreChecksumChoice: String, SettingChoice {
     case auto, crc32c, md5
 }
 
+/// The values of `dmq.remote.storage.encryption`.
+public enum StoreEncryptionChoice: String, SettingChoice {
+    case bucket
+    case s3 = "AES256"
+    case kms = "aws:kms"
+}
+
 /// Access to the bucket of tiered storage.
 extension BrokerSettings {
     public static let remoteStorageURL = BrokerSetting<String?>(
@@ -31,7 +38,9 @@ extension BrokerSettings {
             + " they do with an endpoint, and for a bucket with a dot in its name")
     public static let storeAuthorities = BrokerSetting<String?>(
         "dmq.remote.storage.ca.location", default: nil,
-        meaning: "a PEM file with the CAs that verify the server's certificate; if not set, the system's CAs")
+        meaning:
+            "a PEM file with the CAs that verify the store's certificate, also where it serves credentials;"
+            + " if not set, the system's CAs")
     public static let storeCredentials = BrokerSetting<StoreCredentialsChoice>(
         "dmq.remote.storage.credentials", default: .auto,
         meaning: "the source of credentials; `auto` takes the first of `settings`, `environment` and"
@@ -60,6 +69,14 @@ extension BrokerSettings {
         "dmq.remote.storage.checksum", default: .auto,
         meaning: "the checksum with which the server verifies uploads; `auto` takes `crc32c` if the server"
             + " refuses a wrong one, and otherwise the slower `md5`")
+    public static let storeEncryption = BrokerSetting<StoreEncryptionChoice>(
+        "dmq.remote.storage.encryption", default: .bucket,
+        meaning:
+            "the server-side encryption that uploads ask for: `AES256` is SSE-S3, `aws:kms` is SSE-KMS, and"
+            + " `bucket` leaves it to the bucket's default")
+    public static let storeEncryptionKey = BrokerSetting<String?>(
+        "dmq.remote.storage.kms.key.id", default: nil,
+        meaning: "the ID or ARN of the key for `aws:kms`; if not set, the key that AWS manages for S3")
     public static let storeTimeoutMilliseconds = BrokerSetting<Int>(
         "dmq.remote.storage.timeout.ms", default: 15_000, .integers(100...600_000), .milliseconds,
         meaning: "milliseconds after which a request to the store fails unless it has transferred"
@@ -79,7 +96,8 @@ extension BrokerSettings {
             storePathStyle.descriptor, storeAuthorities.descriptor, storeCredentials.descriptor,
             storeAccessKeyID.descriptor, storeSecretKey.descriptor, storeSessionToken.descriptor,
             storeProfile.descriptor, storeCredentialsFile.descriptor, storeCredentialsEndpoint.descriptor,
-            storeRole.descriptor, storeChecksum.descriptor, storeTimeoutMilliseconds.descriptor,
+            storeRole.descriptor, storeChecksum.descriptor, storeEncryption.descriptor,
+            storeEncryptionKey.descriptor, storeTimeoutMilliseconds.descriptor,
             storeRetries.descriptor,
         ])
 }

@@ -25,7 +25,7 @@ extension BrokerSettings {
         "group.share.min.record.lock.duration.ms", default: 15_000, .integers(1000...30_000), .milliseconds,
         meaning: "the lowest `share.record.lock.duration.ms` that can be set for a group")
     public static let shareMaximumLockMilliseconds = BrokerSetting<Int>(
-        "group.share.max.record.lock.duration.ms", default: 60_000, .integers(30_000...3_600_000),
+        "group.share.max.record.lock.duration.ms", default: 3_600_000, .integers(30_000...3_600_000),
         .milliseconds,
         meaning: "the highest `share.record.lock.duration.ms` that can be set for a group")
     public static let shareDeliveryLimit = BrokerSetting<Int>(
@@ -61,6 +61,10 @@ extension BrokerSettings {
         "dmq.share.max.postponed.records", default: 16_000_000, .atLeast(1),
         meaning: "the maximum number of records on a broker that wait for their time or their key; beyond"
             + " it, share partitions with many of them stop reading ahead")
+    public static let shareMaximumPostponedBytes = BrokerSetting<Int>(
+        "dmq.share.max.postponed.bytes", default: 512 << 20, .atLeast(1), .bytes,
+        meaning: "the memory in bytes that records on a broker may take while they wait for their time or"
+            + " their key; beyond it, share partitions with many of them stop reading ahead")
     public static let shareStatePartitions = BrokerSetting<Int>(
         "share.coordinator.state.topic.num.partitions", default: 50, .atLeast(1),
         meaning: "the number of partitions with which `__share_group_state` is created; has no effect"
@@ -104,7 +108,8 @@ extension BrokerSettings {
             shareRecordLocks.descriptor, shareMinimumRecordLocks.descriptor,
             shareMaximumRecordLocks.descriptor, shareGroupMaximumSize.descriptor,
             shareMaximumSessions.descriptor, shareMaximumPartitions.descriptor,
-            shareMaximumPostponed.descriptor, shareStatePartitions.descriptor,
+            shareMaximumPostponed.descriptor, shareMaximumPostponedBytes.descriptor,
+            shareStatePartitions.descriptor,
             shareStateReplicationFactor.descriptor, shareStateMinimumInSync.descriptor,
             shareStateSegmentBytes.descriptor, shareUpdatesPerSnapshot.descriptor,
             shareWriteMilliseconds.descriptor, deadLetterAutoCreate.descriptor, deadLetterPrefix.descriptor,

@@ -58,11 +58,15 @@ extension GroupSetting {
     public static let keyOrder = GroupSetting(
         "dmq.share.key.order.enable", .flag(default: false),
         meaning: "whether a record waits until all earlier records with its key are finished")
+    public static let fetchLimit = GroupSetting(
+        "dmq.share.fetch.max.records", .number(default: 0, 0...Int64(Int32.max)),
+        meaning: "the most records that a member gets in one fetch, whatever it asks for; 0: no such limit")
 
     /// All settings that apply to share groups.
     public static let ofShareGroups: [GroupSetting] = [
         shareSession, shareHeartbeat, lockDuration, deliveryLimit, recordLocks, offsetReset, isolationLevel,
         renewal, deadLetterTopic, deadLetterCopy, backoff, maximumBackoff, deliveryDelay, deliverAt, keyOrder,
+        fetchLimit,
     ]
 
     private static let year: Int64 = 365 * 86_400_000

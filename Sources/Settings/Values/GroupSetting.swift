@@ -79,6 +79,14 @@ public struct GroupSetting: Sendable {
         text(in: own, broker).lowercased() == "true"
     }
 
+    /// A value as brokers store it: `5s` of a time is 5000. An invalid one stays, so that they refuse it.
+    public static func stored(_ name: String, _ text: String) -> String {
+        guard name.hasSuffix(".ms"), let number = try? SettingUnit.milliseconds.read(text) else {
+            return text
+        }
+        return String(number)
+    }
+
     /// What was expected instead of `text`; nil if it is valid.
     private func expectation(_ text: String, _ broker: SettingValues) -> String? {
         switch values {

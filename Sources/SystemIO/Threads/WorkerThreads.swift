@@ -58,11 +58,13 @@ public final class WorkerThreads: @unchecked Sendable {
     private func work() {
         // Where the kernel does not let it, the thread works all the same.
         if givesWay { _ = dmq_lower_priority() }
-        var next = nextJob(afterAnother: false)
-        while let job = next {
-            job()
-            next = nextJob(afterAnother: true)
-        }
+        var hasRun = false
+        while runNextJob(afterAnother: hasRun) { hasRun = true }
+    }
+
+    /// The job is released on return. An idle thread must not keep its files open.
+    @inline(never) private func runNextJob(afterAnother: Bool) -> Bool {
+        nextJob(afterAnother: afterAnother)?() != nil
     }
 
     private func nextJob(afterAnother: Bool) -> (@Sendable () -> Void)? {

@@ -1,4 +1,5 @@
 internal import ClusterBackup
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -15,6 +16,7 @@ enum BackupCommand {
             let backup = try await BackupRun(
                 to: path, topics: command.texts("topic"), store: StoreArguments.settings(command), client,
                 line.observer)
+            Program.complain(CarriedState.leftBehind(by: .backup))
             let stop = try StopRequest {}
             defer { stop.end() }
             let age = command.has("prune") ? command.duration("prune") : nil

@@ -1,4 +1,5 @@
 internal import ClusterBackup
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -30,6 +31,7 @@ enum RestoreCommand {
             restore.mode = given.first?.mode ?? .replaceLost
             restore.allowsIncomplete = command.flag("incomplete")
             restore.discardsLocalRecords = command.flag("discard-local")
+            Program.complain(CarriedState.leftBehind(by: .bucket))
             try await restore.run(archive: command.textIfGiven("archive"), topics: command.texts("topic"))
             try BucketCommand.list(restore.partitions, asJSON: false, output)
             try output.line(
@@ -48,8 +50,9 @@ enum RestoreCommand {
         return try await ClientOptions.withOutput(command) { client, output in
             let line = ProgressLine()
             defer { line.erase() }
-            let summary = try await RestoreRun(from: command.arguments[0], options, client, line.observer)
-                .run()
+            let restore = try RestoreRun(from: command.arguments[0], options, client, line.observer)
+            Program.complain(CarriedState.leftBehind(by: .backup))
+            let summary = try await restore.run()
             try output.line(
                 "\(ByteCountText.format(summary.byteCount)) written; "
                     + "\(counted(summary.topicCount, "topic")) restored with "

@@ -51,6 +51,7 @@ extension ClusterHealth.Report {
         }
         if let finding = Finding.ofUnreadableSettings(unreadableSettings) { facts.blockers.append(finding) }
         facts.blockers += mirrors.compactMap { Finding.ofMirror($0.name, problems: $0.problems) }
+        facts.blockers += Finding.ofQueues(queueProblems)
         return facts
     }
 

@@ -4,7 +4,7 @@ import Broker
 internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
-import DMQClient
+@_spi(Commands) import DMQClient
 internal import KafkaProtocol
 import RecordFormat
 import SystemIO
@@ -33,6 +33,7 @@ struct ClusterHealth {
         var reserves: [Int32: Int64] = [:]
         /// A line for each stored setting whose value cannot be read.
         var unreadableSettings: String?
+        var queueProblems: [(group: String, problem: String)] = []
         /// Levels by the names of the features.
         var features: [String: Int16] = [:]
         /// Of topics with partitions that have no leader.
@@ -198,6 +199,7 @@ extension ClusterHealth.Report {
         async let answers = try? last.describeLogDirectories()
         async let values = last.values(of: Self.reserveSetting, atBrokers: online)
         async let unreadable = try? last.unreadableSettings()
+        async let queues = last.queueProblems(at: online)
         async let levels = try? last.describeFeatures()
         let (hasController, described) = (quorum != nil, topics)
         async let balancing = hasController ? try? last.describeBalance(moveLimit: 0) : nil
@@ -210,6 +212,7 @@ extension ClusterHealth.Report {
         integrity = (try? await scrubbers.ask(.describe))?.reports ?? []
 
         unreadableSettings = await unreadable
+        queueProblems = await queues
         replication = await followers
         balance = await balancing
         mirrors = await mirroring ?? []

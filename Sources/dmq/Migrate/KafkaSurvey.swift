@@ -11,6 +11,8 @@ struct KafkaSurvey {
         var settings: [String: String?] = [:]
         /// The values of all other settings.
         var defaults: [String: String] = [:]
+        /// The names of the settings that were changed at run time, and so are not in its file.
+        var dynamicNames: [String] = []
 
         var runsKafka: Bool { !defaults.keys.contains { $0.hasPrefix("dmq.") } }
 
@@ -80,6 +82,7 @@ extension KafkaSurvey {
                 broker.defaults[entry.name] = entry.value
             } else {
                 broker.settings.updateValue(entry.value, forKey: entry.name)
+                if entry.source.hasPrefix("DYNAMIC_") { broker.dynamicNames.append(entry.name) }
             }
         }
         brokers.append(broker)

@@ -48,6 +48,14 @@ extension MigrationReview {
             }
         }
         if !ignored.isEmpty { add(.note, "dmq ignores \(ignored.joined(separator: ", "))", subject) }
+        for name in broker.dynamicNames.sorted()
+        where SettingTable.descriptor(name, .broker)?.updateMode == .readOnly {
+            // Clients lose their way in if a listener or its security changes.
+            let isAccess = ["listener", "advertised.", "sasl.", "ssl."].contains(where: name.hasPrefix)
+            add(
+                isAccess ? .blocker : .difference,
+                "\(name) was set at run time, and dmq reads it only from the file; move it there", subject)
+        }
         if Self.usesKerberos(broker) {
             add(.blocker, "dmq has no Kerberos; move to SCRAM or OAUTHBEARER", subject)
         }

@@ -1,5 +1,6 @@
 import Base
 import ClusterMetadata
+internal import ClusterRules
 import Settings
 
 /// Something that would not work, or would differ, if dmq replaced Kafka.
@@ -36,6 +37,7 @@ struct MigrationReview {
             add(.blocker, "the cluster could not be inspected completely: \(first)\(more)")
         }
         checkReplicas(survey)
+        checkWayBack(survey)
         guard survey.hasKafka else { return }
         checkFeatures(survey)
         if (1...2).contains(survey.voters.count) {
@@ -82,6 +84,25 @@ struct MigrationReview {
                     "\(name) is \(level), and dmq has no level above \(highest); its brokers would be refused"
                 )
             }
+        }
+    }
+
+    private mutating func checkWayBack(_ survey: KafkaSurvey) {
+        func check(_ settings: [String: String], _ subject: (kind: String, name: String)) {
+            for problem in settings.compactMap(KafkaBounds.problem).sorted() {
+                add(.note, "\(problem); change it before you go back", subject)
+            }
+        }
+        for topic in survey.topics { check(topic.settings, ("topic", topic.name)) }
+        for broker in survey.brokers {
+            check(broker.settings.compactMapValues(\.self), ("broker", "\(broker.id)"))
+        }
+        let feature = ClusterFeature.groupVersionName
+        guard !survey.hasKafka, survey.features[feature] == nil else { return }
+        for group in survey.groups where group.type == "consumer" {
+            add(
+                .note, "before you go back to Kafka, run dmq cluster features --set \(feature)=1",
+                ("group", group.id))
         }
     }
 

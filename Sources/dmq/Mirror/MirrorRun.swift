@@ -1,5 +1,6 @@
 import Base
 internal import ClusterMetadata
+internal import ClusterRules
 internal import ClusterTools
 internal import CommandLineKit
 import DMQClient
@@ -18,6 +19,10 @@ struct MirrorRun {
     private static let quietPollCount = 40
 
     var report: MirrorReport { MirrorReport(output: output, isJSON: command.flag("json")) }
+
+    private func announceLimits() {
+        if !report.isJSON { Program.complain(CarriedState.leftBehind(by: .mirror)) }
+    }
 
     private func confirm(_ participle: String) throws {
         guard report.isJSON else {
@@ -38,6 +43,7 @@ struct MirrorRun {
 
     func create(_ options: [ManageMirrorRequest.Option]) async throws {
         let topics = try await mirror.perform(.create, options: options, isDryRun: true)?.topics ?? []
+        announceLimits()
         if !command.isDryRun { try await mirror.perform(.create, options: options) }
         try output.list(
             topics, asJSON: report.isJSON,
@@ -56,11 +62,12 @@ struct MirrorRun {
             status.topics.filter { topics.isEmpty || topics.contains($0.name) }
         }
         let before = try await mirror.describe()
-        try await mirror.perform(
-            operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
+        announceLimits()
         for note in before.notes where operation == .promote && note.hasPrefix(TopicPlan.warningPrefix) {
             Program.complain(note)
         }
+        try await mirror.perform(
+            operation, topics: topics.map { .init(name: $0) }, isDryRun: command.isDryRun)
         var status = before
         if !command.isDryRun {
             var (told, pollCount) = (NameSet(), 0)
@@ -96,6 +103,7 @@ struct MirrorRun {
             .init(
                 name: MirrorImage.Key.source.rawValue,
                 value: command.textIfGiven("source") ?? brokers.joined(separator: ",")))
+        announceLimits()
         let address = command.textIfGiven("old-source") ?? status.source
         var configuration = try properties("old-source-config").configuration(
             bootstrapServers: address.split(separator: ",").map(String.init),

@@ -1,6 +1,7 @@
 internal import ClusterTools
 internal import CommandLineKit
 @_spi(Commands) import DMQClient
+internal import Settings
 import SystemIO
 
 /// `dmq config`: shows and changes the settings of topics, groups, brokers and client metrics.
@@ -102,6 +103,11 @@ enum ConfigCommand {
             changes.append((given.name, given.value.isEmpty ? .delete : .set(resource.stored(given))))
         }
         try await resource.alter(admin, changes, onlyValidates: command.flag("dry-run"))
+        for case (GroupSetting.deadLetterTopic.name, .set(let topic)) in changes {
+            if let problem = await QueueCreation.problem(ofLetterTopic: topic, admin) {
+                Program.complain("warning: \(problem)")
+            }
+        }
         if command.flag("json") {
             let names = changes.map(\.name)
             for entry in try await resource.describe(admin, names: names) {

@@ -39,10 +39,7 @@ enum ConfigTarget: CustomStringConvertible {
     /// A value as brokers store it, see `Setting.stored`.
     func stored(_ setting: (name: String, value: String)) -> String {
         if case .resource(.group) = self {
-            guard setting.name.hasSuffix(".ms"),
-                let number = try? SettingUnit.milliseconds.read(setting.value)
-            else { return setting.value }
-            return String(number)
+            return GroupSetting.stored(setting.name, setting.value)
         }
         if case .resource(let resource) = self { return Setting.stored(setting, resource.settingScope).value }
         let descriptor = ClientMetricsSettings.descriptor(setting.name)

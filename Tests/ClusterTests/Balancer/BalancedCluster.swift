@@ -18,16 +18,21 @@ final class BalancedCluster {
     private static let racks = ["a", "b", "c", "a"]
     static let millisecond: UInt64 = 1_000_000
 
-    init(seed: UInt64, faults: [ClusterFault]? = [], _ settings: [String: String] = [:]) throws {
-        simulation = try ClusterSimulation(seed: seed, faults: faults, serverCount: 4)
+    convenience init(seed: UInt64, faults: [ClusterFault]? = [], _ settings: [String: String] = [:]) throws {
         let usual = [
             "dmq.balancer.enable": "true", "dmq.balancer.delay.ms": "100", "dmq.balancer.stall.ms": "600",
             "dmq.balancer.load.window.ms": "2000", "dmq.balancer.copies.per.broker": "1",
         ]
+        self.init(
+            try ClusterSimulation(seed: seed, faults: faults, serverCount: 4), usual.merging(settings) { $1 })
+    }
+
+    init(_ simulation: ClusterSimulation, _ settings: [String: String]) {
+        self.simulation = simulation
         simulation.ownSettings = { id in
-            usual.merging(settings) { $1 }.merging(["broker.rack": Self.racks[Int(id) - 1]]) { $1 }
+            id > 4 ? settings : settings.merging(["broker.rack": Self.racks[Int(id) - 1]]) { $1 }
         }
-        simulation.plantInNode = { [unowned self] _ in check() }
+        simulation.addCheck { [unowned self] _ in check() }
         simulation.isAtRest = { [unowned self] in
             guard let balancer else { return false }
             return (balancer.mayMove || !balancer.isOn) && balancer.status(moveLimit: 0).moveCount == 0
@@ -95,19 +100,22 @@ final class BalancedCluster {
 
     private func checkRemoval(_ name: TopicPartition, _ old: PartitionImage, _ new: PartitionImage) {
         guard old.inSyncReplicas.contains(where: { !new.replicas.contains($0) }) else { return }
-        // The same commit may fence a replica that was in sync.
-        if !new.replicas.allSatisfy((old.inSyncReplicas + new.inSyncReplicas).contains) {
+        // The same commit may fence a replica that was in sync, or has just joined.
+        if !new.replicas.allSatisfy((old.inSyncReplicas + new.inSyncReplicas + new.eligibleLeaders).contains)
+        {
             simulation.fail(
                 "\(name) has lost an in-sync replica: \(old.inSyncReplicas) to \(new.inSyncReplicas)")
         }
         func rackCount(_ ids: [Int32]) -> Int { Set(ids.map { Self.racks[Int($0) - 1] }).count }
         let before = old.inSyncReplicas.filter { !old.addingReplicas.contains($0) }
-        // A broker that was lost, and has returned just now, does not count.
-        if old.placement.moveReason != MoveCodes.lostBroker, rackCount(new.replicas) < rackCount(before) {
+        // A broker that was lost, and has returned just now, does not count. A drain may empty a rack.
+        if ![MoveCodes.lostBroker, MoveCodes.drain].contains(old.placement.moveReason),
+            rackCount(new.replicas) < rackCount(before)
+        {
             simulation.fail("\(name) is in fewer racks: \(before) to \(new.replicas)")
         }
     }
 }
 
 /// As they are stored in the metadata log.
-private enum MoveCodes { static let lostBroker: UInt8 = 1 }
+private enum MoveCodes { static let (lostBroker, drain): (UInt8?, UInt8?) = (1, 3) }

@@ -11,6 +11,14 @@ extension SimulatedNode {
 }
 
 extension ClusterSimulation {
+    /// Runs `check` after each turn of a node, beside the earlier ones.
+    func addCheck(_ check: @escaping (SimulatedNode) -> Void) {
+        plantInNode = { [earlier = plantInNode] node in
+            earlier(node)
+            check(node)
+        }
+    }
+
     /// Fails if a node reports damage on a disk that has had none. Crashes and failed writes are no damage.
     func checkAlarms(of node: SimulatedNode) {
         guard !machine(node.id).wasEverDamaged, !node.process.hasLostPower(),

@@ -22,6 +22,8 @@ class SimulatedClient: CustomStringConvertible {
     var isFinished = false
     /// What it does, for the report of a failure.
     var activity = "starts"
+    /// The factor by which its pauses are longer, which makes long runs cheaper.
+    var slowness: Int64 = 1
 
     init(_ id: Int32, _ simulation: ClusterSimulation) throws {
         self.simulation = simulation
@@ -50,7 +52,7 @@ class SimulatedClient: CustomStringConvertible {
     func later(_ milliseconds: ClosedRange<Int64>, _ body: @escaping () -> Void) {
         let span = UInt64(milliseconds.upperBound - milliseconds.lowerBound) + 1
         process.lane.schedule(
-            afterMilliseconds: milliseconds.lowerBound + Int64(random.next() % span), body)
+            afterMilliseconds: (milliseconds.lowerBound + Int64(random.next() % span)) * slowness, body)
     }
 
     // MARK: Requests

@@ -32,6 +32,8 @@ final class ClusterSimulation {
     var hasFewClients = false
     /// Creates the clients that a test adds to the usual ones.
     var makeMoreClients: () throws -> [SimulatedClient] = { [] }
+    /// Runs while the clients work and the faults happen.
+    var operate: () throws -> Void = {}
     /// Whether the run goes on until no broker is demoted any longer.
     var awaitsEndOfDemotions = false
     /// Called with the number of a partition when a write to it was acknowledged.
@@ -71,7 +73,7 @@ final class ClusterSimulation {
     /// Far more than any run has.
     private static let maximumEventCount = 5_000_000
     /// How long everything may take that has to happen once the faults are over.
-    private static let settleMilliseconds: UInt64 = 30_000
+    var settleMilliseconds: UInt64 = 30_000
 
     /// - Parameter faults: what goes wrong; nil: the seed decides.
     init(
@@ -162,7 +164,7 @@ final class ClusterSimulation {
     }
 
     func expect(_ what: () -> String, _ isDone: () -> Bool) {
-        run(milliseconds: Self.settleMilliseconds, until: isDone)
+        run(milliseconds: settleMilliseconds, until: isDone)
         if failure == nil, !isDone() { fail("this does not happen: \(what())") }
     }
 
@@ -171,6 +173,7 @@ final class ClusterSimulation {
         perform {
             try begin()
             run(milliseconds: faultMilliseconds)
+            try operate()
             endFaults()
             expectEnd()
             if failure == nil { try tiering?.expectEnd() }

@@ -8,6 +8,8 @@ import Testing
 extension LastingFault {
     private static let millisecond: UInt64 = 1_000_000
 
+    private static let diskMilliseconds: UInt64 = 8_500
+
     static let hangingDisk = disk("a disk hangs", .hang)
 
     static let disks = [
@@ -18,23 +20,29 @@ extension LastingFault {
     ]
 
     private static func disk(_ description: String, _ disturbance: DiskDisturbance) -> LastingFault {
-        LastingFault(description: description) { simulation, victim in
+        LastingFault(description: description, watchedMilliseconds: diskMilliseconds) { simulation, victim in
             if disturbance == .full {
                 // Below the reserve.
                 victim.disk.setCapacity(victim.disk.usedByteCount + (512 << 10))
             } else {
-                let end = simulation.clock.monotonicNanoseconds() + 6_500 * millisecond
+                let end = simulation.clock.monotonicNanoseconds() + diskMilliseconds * millisecond
                 victim.disturbance = (disturbance, end)
             }
             // Writes that only take long would pass the bound.
-            for milliseconds in stride(from: 5_200 as UInt64, to: 6_500, by: 100) {
-                simulation.schedule(after: milliseconds * millisecond) { expectReplaced(victim, simulation) }
+            for milliseconds in stride(from: 5_200 as UInt64, to: diskMilliseconds, by: 100) {
+                // A slow controller first waits to hear whether the other disks are slow too.
+                let mayControl = disturbance != .hang && disturbance != .full && milliseconds < 8_000
+                simulation.schedule(after: milliseconds * millisecond) {
+                    expectReplaced(victim, mayControl: mayControl, simulation)
+                }
             }
         }
     }
 
-    private static func expectReplaced(_ victim: SimulatedServer, _ simulation: ClusterSimulation) {
-        if victim.node?.host?.controller.isActive == true {
+    private static func expectReplaced(
+        _ victim: SimulatedServer, mayControl: Bool, _ simulation: ClusterSimulation
+    ) {
+        if !mayControl, victim.node?.host?.controller.isActive == true {
             simulation.fail("b\(victim.id) is the controller")
         }
         if simulation.metadata.brokers[victim.id]?.isFenced != false {

@@ -9,7 +9,9 @@ final class FaultPlanner {
     /// The log directories of each node.
     let directoryPaths: [String]
     /// Between two faults, on average.
-    private let intervalMilliseconds: UInt64
+    var intervalMilliseconds: UInt64
+    /// No new faults begin.
+    var isSuspended = false
 
     static let millisecond: UInt64 = 1_000_000
 
@@ -30,7 +32,7 @@ final class FaultPlanner {
         intervalMilliseconds = intervals[Int(simulation.random.next() % UInt64(intervals.count))]
     }
 
-    func has(_ fault: ClusterFault) -> Bool { faults.contains(fault) && !simulation.isCalm }
+    func has(_ fault: ClusterFault) -> Bool { faults.contains(fault) && !simulation.isCalm && !isSuspended }
 
     func draw(milliseconds: UInt64) -> UInt64 { simulation.random.next() % (milliseconds * Self.millisecond) }
 
@@ -46,7 +48,7 @@ final class FaultPlanner {
     private func planNext() {
         simulation.schedule(after: draw(milliseconds: 2 * intervalMilliseconds)) { [self] in
             if simulation.isCalm { return }
-            if let fault = faults.randomElement(using: &simulation.random) { carryOut(fault) }
+            if !isSuspended, let fault = faults.randomElement(using: &simulation.random) { carryOut(fault) }
             planNext()
         }
     }
@@ -146,7 +148,7 @@ final class FaultPlanner {
 
     /// Cuts a machine from the other servers and heals the network, `count` times or until the faults end.
     func flap(_ id: Int32, downMilliseconds: UInt64, upMilliseconds: UInt64, count: Int) {
-        if count == 0 || simulation.isCalm { return }
+        if count == 0 || simulation.isCalm || isSuspended { return }
         simulation.trace.note("b\(id): its links are down")
         for other in servers.map(\.id) where other != id { simulation.network.cuts.cutBothWays(id, other) }
         simulation.schedule(after: downMilliseconds * Self.millisecond) { [self] in

@@ -14,17 +14,17 @@ struct ClusterSite {
 
     let servers: [SimulatedServer]
     let client: SimulatedClient
-
-    static let mirrorName = "m"
-    private static let topic = ClusterSimulation.topic
+    /// The mirror and the topic that the calls are about.
+    var mirrorName = "m"
+    var topic = ClusterSimulation.topic
     var simulation: ClusterSimulation { client.simulation }
     var addresses: String { servers.map { "\($0.address)" }.joined(separator: ",") }
 
     /// As the node with the newest metadata has it.
-    var mirror: MirrorView? {
-        let newest = servers.compactMap(\.node?.host).max { $0.committedOffset < $1.committedOffset }
-        return newest.flatMap { MirrorView(Self.mirrorName, in: $0.image) }
+    var image: MetadataImage? {
+        servers.compactMap(\.node?.host).max { $0.committedOffset < $1.committedOffset }?.image
     }
+    var mirror: MirrorView? { image.flatMap { MirrorView(mirrorName, in: $0) } }
 
     /// Asks random nodes in the background until `accept` is content.
     func keepAsking<Request: RequestMessage>(
@@ -54,8 +54,7 @@ struct ClusterSite {
         return value
     }
 
-    static func request(_ operation: MirrorOperation, from source: ClusterSite? = nil) -> ManageMirrorRequest
-    {
+    func request(_ operation: MirrorOperation, from source: ClusterSite? = nil) -> ManageMirrorRequest {
         var request = ManageMirrorRequest(
             operation: operation.rawValue, name: mirrorName, includesPartitions: true)
         if let source {
@@ -68,10 +67,29 @@ struct ClusterSite {
 
     func order(_ request: ManageMirrorRequest) throws { _ = try call(request, 0) { $0.body.mirrors.first } }
 
+    /// Makes this former source follow, as `dmq mirror reverse` does.
+    /// - Parameter whileFenced: runs before the cut.
+    func follow(
+        _ source: ClusterSite, at ends: [Offset], generation: Int64, whileFenced: () throws -> Void = {}
+    ) throws {
+        var adoption = request(.adopt, from: source)
+        adoption.options.append(.init(name: "generation", value: "\(generation)"))
+        adoption.topics = [.init(name: topic)]
+        try order(adoption)
+        try whileFenced()
+        var cut = request(.cut)
+        cut.topics = [
+            .init(
+                name: topic, cutOffsets: ends.map(\.rawValue),
+                endOffsets: try awaitStage(.fenced).map(\.rawValue))
+        ]
+        try order(cut)
+    }
+
     /// - Returns: the ends of the partitions when the topic is in that stage.
     @discardableResult
     func awaitStage(_ stage: MirrorStage) throws -> [Offset] {
-        try call(Self.request(.describe), 0) { answer -> [Offset]? in
+        try call(request(.describe), 0) { answer -> [Offset]? in
             guard let status = answer.body.mirrors.first, status.blockers.isEmpty,
                 let topic = status.topics.first,
                 topic.stage == stage.rawValue, topic.partitions.allSatisfy({ $0.endOffset >= .zero })
@@ -84,7 +102,7 @@ struct ClusterSite {
     func offset(_ end: Int64, _ partition: Int32, isCommitted: Bool = false) throws -> Offset {
         let request = ListOffsetsRequest(
             replicaID: -1, isolationLevel: isCommitted ? 1 : 0,
-            topics: [.init(name: Self.topic, partitions: [.init(partitionIndex: partition, timestamp: end)])])
+            topics: [.init(name: topic, partitions: [.init(partitionIndex: partition, timestamp: end)])])
         return try call(request, 7) {
             $0.body.topics.first?.partitions.first { $0.errorCode == .none }?.offset
         }
@@ -99,13 +117,16 @@ struct ClusterSite {
             let asked = FetchRequest.FetchPartition(
                 partition: partition, fetchOffset: next, partitionMaxBytes: 1 << 20)
             all += try call(
-                FetchRequest(topics: [.init(topic: Self.topic, partitions: [asked])]), 12, of: node,
+                FetchRequest(
+                    maxWaitMilliseconds: 200, minBytes: 1,
+                    topics: [.init(topic: topic, partitions: [asked])]),
+                12, of: node,
                 Self.headers)
         }
         return all.filter { $0.baseOffset < offsets.upperBound }
     }
 
-    private static func headers(_ answer: Answer<FetchResponse>) -> [RecordBatchHeader]? {
+    static func headers(_ answer: Answer<FetchResponse>) -> [RecordBatchHeader]? {
         guard let range = answer.body.responses.first?.partitions.first?.records?.range else { return nil }
         var (found, position): ([RecordBatchHeader], Int) = ([], 0)
         let frame = answer.frame
@@ -121,7 +142,7 @@ struct ClusterSite {
     func committedOffsets() throws -> [Offset] {
         _ = try call(FindCoordinatorRequest(key: "readers"), 3) { $0.body.errorCode == .none ? true : nil }
         let request = OffsetFetchRequest(
-            groupID: "readers", topics: [.init(name: Self.topic, partitionIndexes: [0, 1, 2])])
+            groupID: "readers", topics: [.init(name: topic, partitionIndexes: [0, 1, 2])])
         return try call(request, 7) {
             $0.body.errorCode == .none ? $0.body.topics.first?.partitions.map(\.committedOffset) : nil
         }
@@ -133,7 +154,7 @@ struct ClusterSite {
             var request = OffsetCommitRequest(groupID: "readers")
             request.topics = [
                 .init(
-                    name: Self.topic,
+                    name: topic,
                     partitions: [.init(partitionIndex: Int32(index), committedOffset: ends[index])])
             ]
             _ = try call(request, 8) { $0.body.errorCodes.allSatisfy { $0 == .none } ? true : nil }
@@ -148,7 +169,7 @@ struct ClusterSite {
         let request = ProduceRequest(
             acks: -1, timeoutMilliseconds: 400,
             topicData: [
-                .init(name: Self.topic, partitionData: [.init(index: 0, records: .inline(batch.bytes))])
+                .init(name: topic, partitionData: [.init(index: 0, records: .inline(batch.bytes))])
             ])
         return try call(request, 9) { answer -> (code: ErrorCode, offset: Offset)? in
             guard let part = answer.body.responses.first?.partitionResponses.first,

@@ -17,6 +17,8 @@ final class MirroredClusters {
     let second: ClusterSite
     private var stages: [MirrorStage?] = [nil, nil]
     private let hasFaults: Bool
+    /// The longest time between two faults of the second cluster.
+    var faultMilliseconds = 600
     /// The markers that promotions have appended.
     private(set) var abortedCount: Int64 = 0
 
@@ -26,23 +28,26 @@ final class MirroredClusters {
         .kill, .stop, .pause, .losePower, .isolate, .delay, .reset, .moveLeader, .deleteRecords,
     ]
 
-    init(seed: UInt64, bug: Bug? = nil) throws {
-        hasFaults = bug == nil
+    convenience init(seed: UInt64, bug: Bug? = nil) throws {
         let simulation = try ClusterSimulation(
             seed: seed, faults: bug == nil ? Self.sourceFaults : [], serverCount: 3)
-        self.simulation = simulation
         simulation.hasFewClients = bug != nil
-        for id: Int32 in 11...13 {
-            let server = SimulatedServer(
-                id, simulation.clock, laneCount: 1 + Int(seed % 2), &simulation.random)
-            simulation.secondCluster.append(server)
-        }
         simulation.settingChanges = [
             "dmq.mirror.metadata.interval.ms": "300", "dmq.mirror.offsets.interval.ms": "100",
             "dmq.mirror.promotion.quiet.ms": "200", "dmq.mirror.request.timeout.ms": "3000",
             "default.replication.factor": "3",
         ]
-        let client = try SimulatedClient(130, simulation)
+        try self.init(simulation, client: SimulatedClient(130, simulation), bug: bug)
+    }
+
+    init(_ simulation: ClusterSimulation, client: SimulatedClient, bug: Bug? = nil) {
+        hasFaults = bug == nil
+        self.simulation = simulation
+        for id: Int32 in 11...13 {
+            let server = SimulatedServer(
+                id, simulation.clock, laneCount: 1 + Int(simulation.seed % 2), &simulation.random)
+            simulation.secondCluster.append(server)
+        }
         simulation.visitor = client
         first = ClusterSite(servers: simulation.servers, client: client)
         second = ClusterSite(servers: simulation.secondCluster, client: client)
@@ -54,7 +59,7 @@ final class MirroredClusters {
     func run(milliseconds: UInt64, _ ending: @escaping () throws -> Void) -> String? {
         simulation.schedule(after: 0) { [self] in
             for server in second.servers { simulation.start(server) }
-            orderInBackground(ClusterSite.request(.create, from: first))
+            orderInBackground(second.request(.create, from: first))
             if hasFaults { crashAtStages() }
         }
         if hasFaults { simulation.schedule(after: 1_200 * Self.millisecond, disturb) }
@@ -76,7 +81,7 @@ final class MirroredClusters {
                 return failOverUnderLoad(after: 5)
             }
             separate(forMilliseconds: 1_500)
-            orderInBackground(ClusterSite.request(.failOver))
+            orderInBackground(second.request(.failOver))
         }
     }
 
@@ -100,7 +105,7 @@ final class MirroredClusters {
                 node.process.run { node.lanes.first.moveToLane(partition, lane) }
             }
         }
-        simulation.schedule(after: UInt64(draw(600)) * Self.millisecond, disturb)
+        simulation.schedule(after: UInt64(draw(faultMilliseconds)) * Self.millisecond, disturb)
     }
 
     private func separate(forMilliseconds time: UInt64) {
@@ -170,7 +175,8 @@ final class MirroredClusters {
             try check(starts[1] <= max(starts[0], deleted), "the copy of \(partition) lacks its beginning")
             let shared = min(max(starts[0], starts[1], deleted), end)..<end
             let original = try source.batches(partition, shared)
-            for server in target.servers {
+            let replicas = target.image?.topics[target.topic]?.partitions[Int(partition)].replicas ?? []
+            for server in target.servers where replicas.contains(server.id) {
                 try check(
                     try target.batches(partition, shared, at: server.id) == original,
                     "the copy differs: \(partition) on b\(server.id)")
@@ -194,7 +200,7 @@ final class MirroredClusters {
     func promote(_ target: ClusterSite, from source: ClusterSite) throws -> [Offset] {
         try target.awaitStage(.following)
         try check(try target.write(as: 7_000).code == .policyViolation, "the copy is writable")
-        try target.order(ClusterSite.request(.promote))
+        try target.order(second.request(.promote))
         let ends = try checkPromoted(target, from: source)
         try check(
             try Self.partitions.map { try source.offset(-1, $0) } == ends, "the promotion has lost records")
@@ -209,17 +215,8 @@ final class MirroredClusters {
         try check(
             try source.write(as: 8_000 + generation) == (ErrorCode.none, next),
             "a write does not get the next offset")
-        var request = ClusterSite.request(.adopt, from: source)
-        request.options.append(.init(name: "generation", value: "\(generation)"))
-        request.topics = [.init(name: ClusterSimulation.topic)]
-        try former.order(request)
-        try former.limitCommittedOffsets(to: ends)
-        request = ClusterSite.request(.cut)
-        request.topics = [
-            .init(
-                name: ClusterSimulation.topic, cutOffsets: ends.map(\.rawValue),
-                endOffsets: try former.awaitStage(.fenced).map(\.rawValue))
-        ]
-        try former.order(request)
+        try former.follow(source, at: ends, generation: generation) {
+            try former.limitCommittedOffsets(to: ends)
+        }
     }
 }

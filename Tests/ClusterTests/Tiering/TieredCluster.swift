@@ -29,18 +29,23 @@ final class TieredCluster: @unchecked Sendable {
         TopicPartition(topic: ClusterSimulation.topic, partition: $0)
     }
 
-    init(seed: UInt64, faults: [ClusterFault]?, serverCount: Int32? = nil) throws {
-        simulation = try ClusterSimulation(seed: seed, faults: faults, serverCount: serverCount)
+    convenience init(seed: UInt64, faults: [ClusterFault]?, serverCount: Int32? = nil) throws {
+        self.init(try ClusterSimulation(seed: seed, faults: faults, serverCount: serverCount))
+    }
+
+    init(_ simulation: ClusterSimulation) {
+        self.simulation = simulation
         store = SimulatedObjectStore(simulation)
         simulation.tiering = self
-        simulation.settingChanges = [
+        let settings: [String: String?] = [
             "dmq.remote.storage.url": store.url, "remote.log.manager.task.interval.ms": "50",
             "dmq.remote.upload.interval.ms": "250", "dmq.remote.sweep.interval.ms": "700",
             "dmq.remote.describe.interval.ms": "300", "dmq.remote.chunk.bytes": "3000",
             "dmq.remote.cache.bytes": "60000", "log.local.retention.bytes": "0",
             "log.retention.check.interval.ms": "300",
         ]
-        simulation.plantInNode = { [unowned self] in check($0) }
+        simulation.settingChanges.merge(settings) { $1 }
+        simulation.addCheck { [unowned self] in check($0) }
     }
 
     /// - Returns: what was found wrong, with the end of the trace.
@@ -73,7 +78,7 @@ final class TieredCluster: @unchecked Sendable {
             guard planner.has(.kill), purpose != .reads,
                 simulation.random.chance(1, in: purpose == .uploads ? 50 : 400)
             else { return }
-            let server = simulation.servers[Int(process.id) - 1]
+            let server = simulation.machine(process.id)
             simulation.schedule(after: planner.draw(milliseconds: 4)) { [self] in
                 guard !simulation.isCalm, planner.mayCrash(server) else { return }
                 simulation.crash(server, losesPower: simulation.random.chance(1, in: 2))
@@ -117,9 +122,18 @@ final class TieredCluster: @unchecked Sendable {
         }
     }
 
+    /// The objects that belong to no other existing topic.
+    private func ownKeys(_ prefix: String) -> [String] {
+        let image = simulation.metadata
+        let others = image.topics.all.filter { $0.name != ClusterSimulation.topic }.compactMap {
+            image.remoteLogs.folders[$0.id]
+        }
+        return store.keys(prefix).filter { key in !others.contains { key.hasPrefix(prefix + $0) } }
+    }
+
     /// Runs the simulation until a condition holds.
     func wait(_ what: String, until isDone: () throws -> Bool) throws {
-        for _ in 0..<60 where simulation.failure == nil {
+        for _ in 0..<simulation.settleMilliseconds / 500 where simulation.failure == nil {
             if try isDone() { return }
             simulation.run(milliseconds: 100)
         }
@@ -139,8 +153,8 @@ final class TieredCluster: @unchecked Sendable {
             }
         }
         try wait("leftovers are deleted") {
-            Set(store.keys("segments/").filter(isBelowEnd)) == Set(committedKeys)
-                && store.keys("manifests/").count == logs.count
+            Set(ownKeys("segments/").filter(isBelowEnd)) == Set(committedKeys)
+                && ownKeys("manifests/").count == logs.count
         }
         try epilogue(self)
     }

@@ -40,6 +40,16 @@ struct DemotionTests {
         #expect(cluster.state == "1: 1 2 3")
     }
 
+    @Test(
+        "when all brokers fail and recover in turn, neither the last nor the first keeps the others' leaders")
+    func allInTurn() throws {
+        var cluster = try PartitionFixture(tracksEligibleLeaders: true)
+        for id: Int32 in 1...3 { try cluster.demote(id, .unreachable, .onProbation) }
+        #expect(cluster.state == "1: 1 2 3")
+        try cluster.demote(2, nil)
+        #expect(cluster.state == "1: 1 2 3")
+    }
+
     @Test("it stays in sync while the minimum needs it, and leaves when a better replica has joined")
     func needed() throws {
         var cluster = try PartitionFixture(tracksEligibleLeaders: true)

@@ -5,7 +5,7 @@ import DMQClient
 import RecordFormat
 internal import TextFormats
 
-/// The partitions of a share group in `dmq group describe`.
+/// The partitions of a share group in `dmq group` and `dmq queue`.
 struct QueueReport {
     private let rows: [(partition: TopicPartition, offset: ShareGroupOffset)]
 
@@ -14,7 +14,13 @@ struct QueueReport {
         rows = offsets.keys.inOrder().compactMap { partition in offsets[partition].map { (partition, $0) } }
     }
 
+    var partitions: [TopicPartition] { rows.map(\.partition) }
+    var total: QueueFigures { QueueFigures(adding: rows.compactMap(\.offset.figures)) }
+    /// Whether the leaders of all partitions in which the group has begun have answered.
+    var isComplete: Bool { rows.allSatisfy { $0.offset.lag != nil || $0.offset.startOffset == nil } }
+
     func write(to json: inout JSONText) {
+        json.field("problem", total.problem)
         json.array("offsets") { json in
             for (partition, offset) in rows {
                 json.object { json in
@@ -29,6 +35,7 @@ struct QueueReport {
                     json.field("dead", offset.figures?.dead)
                     json.field("archiving", offset.figures?.archiving)
                     json.field("blocked", offset.figures?.blocked)
+                    json.field("expired", offset.figures?.expired)
                     json.bytesField("blockingKey", offset.figures?.blockingKey)
                 }
             }
@@ -56,6 +63,7 @@ struct QueueReport {
             table.append(cells)
         }
         try output.write(Array(table.shown.utf8))
+        if let problem = total.problem { try output.line("warning: \(problem)") }
     }
 
     private static func obstacles(_ figures: QueueFigures) -> String {
@@ -63,6 +71,7 @@ struct QueueReport {
         if figures.archiving > 0 {
             notes.append("\(counted(figures.archiving, "dead letter")) not written yet")
         }
+        if figures.expired > 0 { notes.append("\(figures.expired) deleted unfinished") }
         if figures.blocked > 0 {
             let key = figures.blockingKey.map {
                 ", most by key \(String(decoding: $0.prefix(60), as: UTF8.self))"

@@ -1,11 +1,11 @@
 import Base
 internal import ClusterTools
 internal import CommandLineKit
-import DMQClient
+@_spi(Commands) import DMQClient
 import RecordFormat
 internal import TextFormats
 
-/// `dmq group dead-letters` and `dmq group redrive`.
+/// `dead-letters` and `redrive` of `dmq queue` and `dmq group`.
 struct DeadLetterCommand {
     private static let groupArgument = CommandArguments("GROUP", count: 1...1, "ID of a share group")
     private static let count = CommandOption(
@@ -15,12 +15,18 @@ struct DeadLetterCommand {
         name: "dead-letters", summary: "Shows the records that a share group has given up, and why.",
         options: [count, CommandOption("all", .flag, summary: "also those that were sent back")],
         arguments: groupArgument,
-        examples: [CommandExample("dmq group dead-letters workers --json", "with whole values and headers")])
+        examples: [CommandExample("dmq queue dead-letters workers --json", "with whole values and headers")])
 
     static let redriveDescription = CommandDescription(
         name: "redrive", summary: "Sends the dead letters of a share group back to their partitions.",
-        options: [count, DryRun.option], arguments: groupArgument,
-        examples: [CommandExample("dmq group redrive workers -n 1", "tries one of them again")],
+        options: [
+            count,
+            CommandOption(
+                "only", .text, placeholder: "TOPIC-PARTITION:OFFSET",
+                summary: "only the letter of this record, which stays in the list"),
+            DryRun.option,
+        ], arguments: groupArgument,
+        examples: [CommandExample("dmq queue redrive workers -n 1", "tries one of them again")],
         notes: [
             "They become new records, which all readers of the topic get. The share group GROUP.redrive "
                 + "stores which were sent. After an interrupted run some may be sent twice."
@@ -105,36 +111,36 @@ struct DeadLetterCommand {
 
     /// - Returns: whether no letter was skipped.
     func redrive() async throws -> Bool {
-        let reader = try await makeReader(includesSent: false)
-        // A forged dead letter must not be able to direct this user's writes to any topic.
+        let only = command.textIfGiven("only")
+        let savesProgress = !command.isDryRun && only == nil
+        let reader = try await makeReader(includesSent: only != nil)
         let partitions = Set(try await Admin(client).shareGroupOffsets(of: group).keys)
         if partitions.isEmpty { throw CommandFailure("there is no share group \(group) that reads a topic") }
         // A missing permission shows before anything is sent.
-        if !command.isDryRun { try await reader.saveProgress() }
-        var configuration = ProducerConfiguration()
-        configuration.requestByteCount = 32 << 20
-        let producer = try Producer(client, configuration)
+        if savesProgress { try await reader.saveProgress() }
+        let sender = try LetterSender(client)
         var originals = OriginalRecords(client)
-        var (sentCount, skippedCount) = (0, 0)
+        var (letterCount, skippedCount) = (0, 0)
+        func skip(_ letter: DeadLetter, _ obstacle: Redrive.Obstacle) {
+            Program.complain(obstacle.text(letter))
+            skippedCount += 1
+        }
         while let entries = try await reader.next() {
             for (letter, _) in entries {
+                if let only, letterCount > 0 || only != "\(letter.partition):\(letter.offset)" { continue }
+                letterCount += 1
                 let isRead = partitions.contains(letter.partition)
                 guard isRead, let record = try await originals.content(of: letter) else {
-                    let reason = isRead ? "it is deleted, and has no copy" : "the group does not read that"
-                    Program.complain("offset \(letter.offset) of \(letter.partition) is skipped: \(reason)")
-                    skippedCount += 1
+                    skip(letter, isRead ? .gone : .foreign)
                     continue
                 }
-                sentCount += 1
-                if command.isDryRun { continue }
-                try await producer.enqueue(
-                    topic: letter.partition.topic, partition: letter.partition.partition, key: record.key,
-                    value: record.value, headers: record.headers)
+                if !command.isDryRun { try await sender.send(record, for: letter) }
             }
-            try await producer.flush()
-            if !command.isDryRun { try await reader.saveProgress() }
+            for letter in try await sender.finish() { skip(letter, .refused) }
+            if savesProgress { try await reader.saveProgress() }
         }
-        try report(sentCount: sentCount, skippedCount: skippedCount)
+        if let only, letterCount == 0 { throw CommandFailure("\(group) has no dead letter of \(only)") }
+        try report(sentCount: letterCount - skippedCount, skippedCount: skippedCount)
         return skippedCount == 0
     }
 

@@ -1,12 +1,9 @@
 internal import ClusterTools
-import DMQClient
+@_spi(Commands) import DMQClient
 import RecordFormat
 import Settings
 
 /// Reads the dead letters that a share group has now, and remembers which were sent back.
-///
-/// That progress is stored as the start offsets of a second share group, because those never expire. The
-/// dead-letter topic is not trimmed: other groups may use it too.
 final class DeadLetterReader {
     /// A dead letter with the time at which it was written.
     typealias Entry = (letter: DeadLetter, time: Timestamp)
@@ -30,7 +27,7 @@ final class DeadLetterReader {
         }
         self.group = group
         self.client = client
-        progressGroup = group + ".redrive"
+        progressGroup = Redrive.progressGroup(of: group)
         left = limit
         let sent = includesSent ? [:] : try await admin.offsets(of: progressGroup, isShareGroup: true)
         let partitions = try await PartitionChoice([topic]).partitions(client)
@@ -80,16 +77,26 @@ final class DeadLetterReader {
 struct OriginalRecords {
     private let client: Client
     /// The latest fetch. Neighbouring dead letters often come from the same batches.
-    private var recent: (partition: TopicPartition, records: [Offset: Record])?
+    private var recent: (partition: TopicPartition, records: [Offset: Record], batches: [RecordBatchHeader])?
 
     init(_ client: Client) { self.client = client }
 
-    /// The key, value and headers of a letter; nil if it has no copy and the original is deleted.
+    /// The key, value and headers of a letter; nil if it has no copy and the original is deleted or replaced.
     mutating func content(of letter: DeadLetter) async throws -> Record? {
         if let content = letter.content { return content }
-        let (partition, offset) = (letter.partition, letter.offset)
+        guard let record = try await record(at: letter.offset, of: letter.partition),
+            let batch = recent?.batches.first(where: { $0.lastOffset >= record.offset })
+        else { return nil }
+        return letter.isAbout(record, producer: batch.producerID) ? record : nil
+    }
+
+    private mutating func record(at offset: Offset, of partition: TopicPartition) async throws -> Record? {
         if recent?.partition == partition, let record = recent?.records[offset] { return record }
         guard try await ExistingPartitions([partition], Admin(client)).deleted.isEmpty else { return nil }
+        // A fetch at the end of a shorter log would wait in vain.
+        if let end = try await client.offsets([partition], .latest)[partition], offset >= end.offset {
+            return nil
+        }
         var configuration = ConsumerConfiguration()
         (configuration.partitionByteCount, configuration.prefetchByteCount) = (64 << 10, 1)
         let consumer = try Consumer(client, configuration)
@@ -102,7 +109,10 @@ struct OriginalRecords {
                     "offset \(offset) of \(partition) cannot be read; see dmq cluster health")
             }
             let records = try fetched.records().map { ($0.offset, $0.record) }
-            recent = (partition, Dictionary(records, uniquingKeysWith: { first, _ in first }))
+            recent = (
+                partition, Dictionary(records, uniquingKeysWith: { first, _ in first }),
+                try fetched.batches().map(\.header)
+            )
             return recent?.records[offset]
         } catch ClientError.positionOutOfRange {
             return nil

@@ -1,0 +1,159 @@
+internal import Base
+internal import ClusterTools
+internal import CommandLineKit
+@_spi(Commands) internal import DMQClient
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Settings
+internal import TextFormats
+
+/// `dmq queue`: share groups, with their topics and dead letters.
+struct QueueCommand {
+    private enum Action: String, CommandAction {
+        case create, list, describe, redrive, purge
+        case deadLetters = "dead-letters"
+    }
+
+    static let command = Subcommand(description: description) { (action: Action, command) in
+        try await ClientOptions.withOutput(command) { client, output in
+            let run = QueueCommand(command: command, client: client, output: output)
+            let letters = DeadLetterCommand(command: command, client: client, output: output)
+            return switch action {
+            case .create: try await QueueCreation(command: command, client: client, output: output).run()
+            case .list: try await run.list()
+            case .describe: try await run.describe()
+            case .purge: try await run.purge()
+            case .deadLetters: try await letters.show()
+            case .redrive: try await letters.redrive()
+            }
+        }
+    }
+
+    private static let name = CommandArguments("GROUP", count: 1...1, "the queue: the ID of its share group")
+
+    private static let description = CommandDescription(
+        name: "queue", summary: "Creates, shows and empties queues, and sends their dead letters back.",
+        options: ClientOptions.all + [ClientOptions.json],
+        subcommands: [
+            QueueCreation.description,
+            CommandDescription(name: "list", summary: "Lists the queues with their records by state."),
+            CommandDescription(
+                name: "describe", summary: "Shows a queue's records, settings and problems.", arguments: name,
+                notes: [
+                    "dmq config set --group changes the settings, and dmq group delete deletes the queue."
+                ]),
+            DeadLetterCommand.showDescription, DeadLetterCommand.redriveDescription,
+            CommandDescription(
+                name: "purge", summary: "Gives up all unfinished records of a queue, also while workers run.",
+                options: [DryRun.option], arguments: name,
+                notes: [
+                    "The topics keep their records, so other groups are not affected, and "
+                        + "dmq group reset-offsets brings them back. Dead letters stay."
+                ]),
+        ])
+
+    let command: ParsedCommand
+    let client: Client
+    let output: Output
+
+    private var admin: Admin { Admin(client, command) }
+
+    private func list() async throws -> Bool {
+        let groups = try await admin.listGroups()
+        let names = groups.found.filter(\.isShareGroup).map(\.id)
+        let hidden = NameSet(names.map(Redrive.progressGroup))
+        var rows: [(name: String, topics: String, figures: QueueFigures)] = []
+        var isClean = true
+        for name in names where !hidden.contains(name) {
+            let (report, isWhole) = try await report(name)
+            isClean = isClean && isWhole
+            rows.append(
+                (name, NameSet(report.partitions.map(\.topic)).sorted().joined(separator: ","), report.total))
+        }
+        try output.list(
+            rows, asJSON: command.flag("json"),
+            [
+                .text("queue", "queue") { $0.name }, .text("topics", "topics") { $0.topics },
+                .number("waiting", "waiting") { $0.figures.waiting },
+                .number("in flight", "inFlight") { $0.figures.inFlight },
+                .number("delayed", "delayed") { $0.figures.delayed },
+                .number("dead", "dead") { $0.figures.dead },
+                .text("problem", "problem") { $0.figures.problem ?? "" },
+            ])
+        return try await AbsentCoordinators.report(
+            admin, topic: AbsentCoordinators.ofGroups, "groups", groups.failures, to: Program.complain)
+            && isClean
+    }
+
+    /// Complains about partitions that are missing.
+    private func report(_ name: String) async throws -> (QueueReport, isWhole: Bool) {
+        var unavailable = Unavailable()
+        let report = try await QueueReport(group: name, admin, &unavailable)
+        unavailable.complain()
+        if !report.isComplete {
+            Program.complain("queue \(name): some leaders do not answer; see dmq cluster health")
+        }
+        return (report, unavailable.isEmpty && report.isComplete)
+    }
+
+    private func namedGroup() async throws -> GroupDescription {
+        let group = try await admin.describeGroup(command.arguments[0])
+        if group.isShareGroup { return group }
+        throw CommandFailure("there is no queue \(command.arguments[0]); dmq queue list shows the queues")
+    }
+
+    private func describe() async throws -> Bool {
+        let group = try await namedGroup()
+        let (report, isWhole) = try await report(group.id)
+        var settings: [ConfigEntry] = []
+        do throws(ClientError) {
+            settings = try await admin.describeSettings(
+                of: .group(group.id), names: GroupSetting.ofShareGroups.map(\.name))
+        } catch {
+            guard error.code == .groupAuthorizationFailed else { throw error }
+        }
+        if command.flag("json") {
+            try output.json { json in
+                json.field("queue", group.id)
+                json.field("members", group.members.count)
+                report.write(to: &json)
+                json.object("settings") { json in
+                    for entry in settings { json.field(entry.name, entry.value) }
+                }
+            }
+            return isWhole
+        }
+        try output.line(
+            "queue \(group.id): \(counted(report.total.lag, "unfinished record")), "
+                + counted(group.members.count, "member")
+        )
+        try report.write(to: output)
+        try output.line("")
+        try output.list(
+            settings, asJSON: false,
+            [.text("setting", "name") { $0.name }, .text("value", "value") { $0.value ?? "" }])
+        return isWhole
+    }
+
+    private func purge() async throws -> Bool {
+        let name = try await namedGroup().id
+        let (report, isWhole) = try await report(name)
+        guard isWhole else { throw CommandFailure("queue \(name) is not purged") }
+        if !command.isDryRun, !report.partitions.isEmpty {
+            let ends = try await client.offsets(report.partitions, .latest).mapValues(\.offset)
+            for result in try await admin.setShareGroupOffsets(of: name, ends, despiteMembers: true).values {
+                try result.get()
+            }
+        }
+        if command.flag("json") {
+            try output.json { json in
+                json.field("queue", name)
+                json.field("purged", report.total.lag)
+                json.field("executed", !command.isDryRun)
+            }
+        } else {
+            try output.line("\(counted(report.total.lag, "record")) \(command.outcome("purged"))")
+        }
+        return true
+    }
+}

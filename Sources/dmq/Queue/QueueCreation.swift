@@ -1,0 +1,193 @@
+internal import Base
+internal import ClusterTools
+internal import CommandLineKit
+@_spi(Commands) internal import DMQClient
+internal import KafkaProtocol
+internal import RecordFormat
+internal import Settings
+internal import TextFormats
+
+/// `dmq queue create`. The group comes last, so the same command completes an interrupted run.
+struct QueueCreation {
+    static let description = CommandDescription(
+        name: "create",
+        summary: "Creates a topic, a share group and a dead-letter topic, with safe settings.",
+        options: [
+            CommandOption(
+                "topic", short: "t", .text, placeholder: "TOPIC",
+                summary: "the topic with the jobs, new or not [NAME]"),
+            CommandOption(
+                "dead-letters", .text, placeholder: "TOPIC",
+                summary: "the topic for jobs that fail for good [dlq.NAME]"),
+            CommandOption(
+                "lock", .duration, default: "5m",
+                summary: "the time for a worker's jobs, after which others get them"),
+            CommandOption(
+                "attempts", .integer(2...25), default: "5", summary: "deliveries of a job before it is dead"),
+            CommandOption(
+                "backoff", .duration, default: "5s",
+                summary: "the first pause between attempts, which doubles with each further one"),
+            CommandOption(
+                "batch", .integer(1...10_000), default: "1",
+                summary: "the most jobs that a worker takes at once"),
+            CommandOption("delay", .duration, summary: "each job waits so long before its first attempt"),
+            CommandOption("ordered", .flag, summary: "jobs with the same key run one after the other"),
+            CommandOption(
+                "retention", .duration, default: "14d",
+                summary: "how long new topics keep jobs and dead letters"),
+            CommandOption(
+                "partitions", short: "p", .integer(1...1_000_000),
+                summary: "partitions of a new topic [the broker's num.partitions]"),
+            CommandOption(
+                "replicas", short: "r", .integer(1...1000),
+                summary: "replicas of new topics [the broker's default]"),
+            CommandOption(
+                "if-not-exists", .flag, summary: "an existing queue is not an error, and stays as it is"),
+            CommandOption("dry-run", .flag, summary: "check only"),
+        ],
+        arguments: CommandArguments("NAME", count: 1...1, "the group ID of the workers"),
+        examples: [
+            CommandExample(
+                "dmq queue create jobs", "producers write to the topic jobs; workers join the group jobs"),
+            CommandExample("dmq queue create mailers --topic orders --lock 30m", "a queue on another topic"),
+        ], notes: ["The queue begins with the first record of its topic."])
+
+    let command: ParsedCommand
+    let client: Client
+    let output: Output
+
+    private var admin: Admin { Admin(client, command) }
+    private var name: String { command.arguments[0] }
+    private var topic: String { command.textIfGiven("topic") ?? name }
+    private var letterTopic: String { command.textIfGiven("dead-letters") ?? "dlq.\(name)" }
+
+    /// Dead letters are not compressed, so they can be much larger than the batches of their jobs.
+    private static let letterByteCount = 32 << 20
+
+    private func milliseconds(_ option: String) -> Int64 {
+        command.durationIfGiven(option)?.wholeMilliseconds ?? 0
+    }
+
+    private var groupSettings: [(name: String, change: ConfigChange)] {
+        let values: [(GroupSetting, any CustomStringConvertible)] = [
+            (.offsetReset, "earliest"), (.isolationLevel, "read_committed"),
+            (.lockDuration, milliseconds("lock")),
+            (.deliveryLimit, command.integer("attempts")), (.backoff, milliseconds("backoff")),
+            (.fetchLimit, command.integer("batch")), (.deliveryDelay, milliseconds("delay")),
+            (.deliverAt, true),
+            (.keyOrder, command.flag("ordered")), (.deadLetterTopic, letterTopic), (.deadLetterCopy, true),
+        ]
+        return values.map { ($0.name, .set($1.description)) }
+    }
+
+    private var newTopics: [NewTopic] {
+        // The brokers' defaults may compact, or limit the size.
+        let keeping: [(name: String, value: String)] = [
+            (TopicSettings.cleanupPolicy.name, "delete"), (TopicSettings.retentionBytes.name, "-1"),
+            (TopicSettings.retentionMilliseconds.name, "\(milliseconds("retention"))"),
+        ]
+        let taking: [(name: String, value: String)] = [
+            (TopicSettings.takesDeadLetters.name, "true"),
+            (TopicSettings.maximumMessageBytes.name, "\(Self.letterByteCount)"),
+        ]
+        let replicas = command.integerIfGiven("replicas").map { Int16($0) }
+        return [
+            NewTopic(
+                topic, partitions: command.integerIfGiven("partitions").map { Int32($0) },
+                replicationFactor: replicas, settings: keeping),
+            NewTopic(letterTopic, partitions: 1, replicationFactor: replicas, settings: keeping + taking),
+        ]
+    }
+
+    func run() async throws -> Bool {
+        if topic == letterTopic { throw CommandFailure("jobs and dead letters need different topics") }
+        if milliseconds("delay") >= milliseconds("retention") {
+            throw CommandFailure("--retention would delete the jobs before --delay is over")
+        }
+        let group = try await admin.describeGroup(name)
+        if group.state != "Dead" {
+            guard group.isShareGroup else {
+                throw CommandFailure("\(name) is a consumer group; take another name")
+            }
+            // Workers that start first make a group with the brokers' defaults, which becomes the queue.
+            let settings = try await admin.describeSettings(of: .group(name))
+            if settings.contains(where: { $0.source == "GROUP_CONFIG" }) {
+                if command.flag("if-not-exists") { return true }
+                throw CommandFailure("queue \(name) exists; dmq config set --group changes its settings")
+            }
+        }
+        // A cluster without share groups refuses this, before anything is made.
+        _ = try await admin.shareGroupOffsets(of: name)
+        try await admin.alterSettings(of: .group(name), groupSettings, onlyValidates: true)
+        let existing = try await createTopics(onlyValidates: true)
+        if existing.contains(letterTopic), let problem = await Self.problem(ofLetterTopic: letterTopic, admin)
+        {
+            throw CommandFailure(problem)
+        }
+        if !command.flag("dry-run") { try await create() }
+        try report(existing)
+        return true
+    }
+
+    private func create() async throws {
+        _ = try await createTopics(onlyValidates: false)
+        try await admin.alterSettings(of: .group(name), groupSettings)
+        await admin.waitUntilKnown(topics: [topic, letterTopic])
+        let present = try await admin.offsets(of: name, isShareGroup: true)
+        let partitions = try await client.topic(topic).partitions.map {
+            TopicPartition(topic: topic, partition: $0.partition)
+        }.filter { present[$0] == nil }
+        if partitions.isEmpty { return }
+        let starts = try await client.offsets(partitions, .earliest).mapValues(\.offset)
+        for result in try await admin.setShareGroupOffsets(of: name, starts, despiteMembers: true).values {
+            try result.get()
+        }
+    }
+
+    /// - Returns: the topics that exist already.
+    private func createTopics(onlyValidates: Bool) async throws -> [String] {
+        // The user need not have the right to create a topic that exists.
+        let found = try await admin.describeTopics([topic, letterTopic])
+        let existing = found.filter { (try? $0.value.get()) != nil }.keys.sorted()
+        let missing = newTopics.filter { !existing.contains($0.name) }
+        if missing.isEmpty { return existing }
+        for case .failure(let error) in try await admin.createTopics(missing, onlyValidates: onlyValidates)
+            .values
+        where error.code != .topicAlreadyExists {
+            throw error
+        }
+        return existing
+    }
+
+    /// Why a topic cannot take dead letters; nil if it can, or if the user may not look.
+    static func problem(ofLetterTopic topic: String, _ admin: Admin) async -> String? {
+        let flag = TopicSettings.takesDeadLetters.name
+        do throws(ClientError) {
+            let value = try await admin.describeSettings(of: .topic(topic), names: [flag]).first?.value
+            if value?.lowercased() == "true" { return nil }
+            return "topic \(topic) takes no dead letters; set \(flag)=true with dmq config set --topic"
+        } catch {
+            guard error.code == .unknownTopicOrPartition else { return nil }
+            return "the dead-letter topic \(topic) does not exist; create it with \(flag)=true"
+        }
+    }
+
+    private func report(_ existing: [String]) throws {
+        for topic in existing {
+            Program.complain(
+                "topic \(topic) exists, and keeps its partitions, its retention and its cleanup policy")
+        }
+        if existing.contains(topic) { Program.complain("a new queue takes all records of \(topic) as jobs") }
+        guard command.flag("json") else {
+            let word = command.flag("dry-run") ? "can be made" : "made"
+            return try output.line(
+                "queue \(name) \(word): jobs go to topic \(topic), dead letters to \(letterTopic)")
+        }
+        try output.json { json in
+            json.field("queue", name)
+            json.field("topic", topic)
+            json.field("deadLetterTopic", letterTopic)
+            json.field("created", !command.flag("dry-run"))
+        }
+    }
+}

@@ -1,0 +1,119 @@
+"""The Python worker of docs/queues.md, as it is printed, on three brokers."""
+
+import random
+import re
+import statistics
+import sys
+import time
+from urllib.request import urlopen
+
+import pytest
+from confluent_kafka import Producer
+
+from harness import ROOT
+from mirror_sites import Site
+from queue_jobs import Jobs
+from rest_client import eventually
+from share_groups import Queue
+from test_operation import Cluster
+
+# A job is its name and its length in seconds.
+RUN = """
+import time
+def run(job):
+    name, seconds = job.decode().split()
+    print("begins", name, time.time())
+    time.sleep(float(seconds))
+    print("ends", name, time.time())
+    return True
+"""
+FOR_EVER = 3600
+
+
+class Workers:
+    def __init__(self, system, count, partitions, is_created=True):
+        cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 3})
+        cluster.dmq("queue" if is_created else "topic", "create", "jobs", "-p", partitions)
+        self.jobs = Jobs(cluster.addresses[1])
+        self.jobs.begin()
+        code = re.search(r"```python\n(.*?)```", (ROOT / "docs/queues.md").read_text(), re.DOTALL)[1]
+        code = RUN + code.replace("localhost:9092", cluster.bootstrap)
+        self.all = [system.start("worker", sys.executable, "-c", code) for _ in range(count)]
+        eventually(lambda: len(self.jobs.describe()["members"]) == count)
+        self.producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+        # Each worker has had a job, so each has its sessions.
+        eventually(lambda: self.send({"warm": 0.25}) or all("ends" in log.read_text() for _, log in self.all))
+        self.await_end()
+
+    def send(self, jobs, **fields):
+        for name, seconds in jobs.items():
+            self.producer.produce("jobs", f"{name} {seconds}", **fields)
+        assert self.producer.flush() == 0
+
+    def times(self, event, name):
+        text = "".join(log.read_text() for _, log in self.all)
+        return [float(found) for found in re.findall(rf"{event} {name} (\S+)\n", text)]
+
+    def await_end(self):
+        eventually(lambda: self.jobs.count("waiting") + self.jobs.count("inFlight") == 0)
+
+
+@pytest.mark.alone
+@pytest.mark.parametrize(("count", "partitions"), [(4, 12), (8, 3)])
+def test_a_burst_of_uneven_jobs_is_shared_and_each_runs_once(system, count, partitions):
+    workers, lengths = Workers(system, count, partitions), random.Random(1)
+    burst = {f"job{number}": lengths.choice([0.1, 0.1, 0.2, 0.4, 1.2]) for number in range(25 * count)}
+    start = time.time()
+    workers.send(burst)
+    workers.await_end()
+    assert [len(workers.times("begins", name)) for name in burst] == [1] * len(burst)
+    assert all("ends job" in log.read_text() for _, log in workers.all)
+    took = max(workers.times("ends", r"job\d+")) - start
+    print(f"{took * count / sum(burst.values()):.2f} times the ideal time")
+
+
+@pytest.mark.seconds(15)
+def test_no_job_waits_behind_a_slow_or_killed_worker(system):
+    workers = Workers(system, 3, 3, is_created=False)
+    assert [len(member["partitions"]) for member in workers.jobs.describe()["members"]] == [3, 3, 3]
+    workers.send({"slow": FOR_EVER})
+    eventually(lambda: workers.times("begins", "slow"))
+    for partition in range(3):
+        workers.send({f"quick{partition}": 0}, partition=partition)
+    eventually(lambda: len(workers.times("ends", r"quick\d")) >= 3)
+    next(process for process, log in workers.all if "slow" in log.read_text()).kill()
+    eventually(lambda: len(workers.times("begins", "slow")) > 1)
+    assert len(workers.jobs.describe()["members"]) == 3, "the job has waited for the end of the session"
+
+
+@pytest.mark.seconds(10)
+def test_librdkafka_is_not_held_by_a_broker_without_jobs(system):
+    cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 1})
+    queue = Queue("jobs", {"bootstrap.servers": cluster.bootstrap})
+    queue.create({}, {}, 3)
+    # With the whole wait at each empty broker, the member would run out of patience.
+    member, producer, times = queue.member({"fetch.wait.max.ms": 50_000}), queue.producer(), []
+    for _ in range(20):
+        start = time.monotonic()
+        queue.send("a", producer, partition=0)
+        member.work(1)
+        times.append(time.monotonic() - start)
+    queue.close_members()
+    print(f"median latency {statistics.median(times):.3f} s")
+
+
+@pytest.mark.parametrize("codec", ["none", "zstd"])
+def test_a_member_that_lowers_its_limit_is_sent_only_its_part_of_a_batch(system, codec):
+    site = Site(system)
+    queue, values = Queue("jobs", site.client), [random.randbytes(500).hex() for _ in range(200)]
+    queue.create({}, {}, 1)
+    queue.send(values, queue.producer({"compression.type": codec, "linger.ms": 1000}))
+    member = queue.member({"max.poll.records": 5})
+    first = member.receive()
+    member.settle(first)
+    assert len(first) == 5
+    assert [job.value().decode() for job in first + member.work(195)] == values
+    queue.close_members()
+    with urlopen(f"http://{site.address}/metrics") as answer:
+        sent = re.search(r'dmq_topic_sent_bytes_total\S*"jobs"\S* (\d+)', answer.read().decode())
+    assert int(sent[1]) < 2 * sum(map(len, values))
