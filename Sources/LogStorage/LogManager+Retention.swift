@@ -1,12 +1,13 @@
 internal import Base
 internal import RecordFormat
 
-// Retention of a lane's logs, in two jobs of file work for each log:
+// Retention of a lane's logs, in up to three jobs of file work for each log:
 //
-// 1. The new log start offset is written to the checkpoint file. Logs whose jobs wait together share a write.
-// 2. The segments leave the log, and their files are renamed (`PartitionLog.deletePrefix`).
+// 1. The producer state is synced, because recovery cannot derive it from deleted segments.
+// 2. The new log start offset is written to the checkpoint file. Logs whose jobs wait together share a write.
+// 3. The segments leave the log, and their files are renamed (`PartitionLog.deletePrefix`).
 //
-// Readers see the new log start offset only after the first job, so a crash does not bring back records that
+// Readers see the new log start offset only after the second job, so a crash does not bring back records that
 // were seen to be deleted.
 extension LogManager {
     /// The most segments that one job deletes. Each needs a sync, which the jobs of other logs wait for.
@@ -34,10 +35,8 @@ extension LogManager {
             let dueCount = try log.countOldSegments(isPeriodic: isPeriodic)
             let count = log.worksInBackground ? min(dueCount, Self.deletionLimit) : dueCount
             guard count > 0 else { return 0 }
-            let write = noteLogStart(of: log, at: log.segments[count].baseOffset)
-            // The deletion goes on if this write fails on a full disk, because it is what frees space.
-            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] _ in
-                self?.deletePrefix(count, of: log, hasMore: count < dueCount)
+            try log.syncProducerState(from: log.segments[count].baseOffset) { [weak self] in
+                self?.writeStart(after: count, of: log, hasMore: count < dueCount)
             }
             return count
         } catch {
@@ -48,6 +47,19 @@ extension LogManager {
 
     private func applyRetentionLater(to log: PartitionLog) {
         log.afterFileWork { [weak self] in self?.applyRetention(to: log) }
+    }
+
+    private func writeStart(after count: Int, of log: PartitionLog, hasMore: Bool) {
+        guard log.directory.failure == nil, !log.isClosed else { return }
+        let write = noteLogStart(of: log, at: log.segments[count].baseOffset)
+        do throws(LogError) {
+            // The deletion goes on if this write fails on a full disk, because it is what frees space.
+            try log.startFileWork("log start offset", { _ in try write?.write() }) { [weak self] _ in
+                self?.deletePrefix(count, of: log, hasMore: hasMore)
+            }
+        } catch {
+            noteRetentionFailed(of: log, error)
+        }
     }
 
     private func deletePrefix(_ count: Int, of log: PartitionLog, hasMore: Bool) {

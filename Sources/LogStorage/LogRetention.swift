@@ -62,6 +62,8 @@ extension PartitionLog {
         finishFileWork()
         let count = min(limit, try countOldSegments())
         guard count > 0 else { return 0 }
+        try? syncProducerState(from: segments[count].baseOffset) {}
+        finishFileWork()
         // Without this record the segments would count as lost. On a full disk they go all the same.
         try? writeLogStart(max(segments[count].baseOffset, logStartOffset, notedLogStartOffset))
         try directory.checkOnline()

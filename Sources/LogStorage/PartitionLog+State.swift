@@ -28,6 +28,28 @@ extension PartitionLog {
         noteSnapshot(at: offset)
     }
 
+    /// Syncs the first producer snapshot from `offset` on, as file work. A roll does not sync its snapshot,
+    /// so without the earlier segments a power loss would let a producer's retry append its batch again.
+    /// - Parameter then: called after a failure too.
+    func syncProducerState(from offset: Offset, then: @escaping () -> Void) throws(LogError) {
+        guard producers.count > 0 else { return then() }
+        if snapshotOffset ?? .zero < offset, cutTarget == nil, writtenEndOffset == logEndOffset {
+            // An earlier power loss has taken the roll's snapshot.
+            do { try writeProducerSnapshot(at: logEndOffset, sync: false) } catch {
+                _ = directory.writeFailed(error)
+            }
+        }
+        let work = { @Sendable (place: LogPlace) in
+            let later = try place.snapshotOffsets().filter { $0 >= offset }.sorted(by: <)
+            guard let first = try later.first(where: { try place.readSnapshot(at: $0) != nil }) else {
+                return
+            }
+            try place.fileSystem.open(place.filePath(.producerSnapshot, first), .readWrite).sync(.data)
+            try place.openDirectory().sync()
+        }
+        try startFileWork("producer snapshot", work) { _ in then() }
+    }
+
     /// Records that a producer snapshot was written at `offset`. Marks the previous snapshot for removal, so
     /// that snapshots do not pile up. A snapshot at a segment's base offset is kept, because truncations need
     /// it.

@@ -100,6 +100,8 @@ public final class PartitionLog {
     var checkpointedLogStartOffset: Offset
     /// The next write of the checkpoint file will store a log start offset of at least this value.
     var notedLogStartOffset: Offset
+    /// Where the log started before `advanceLogStartDurably`, while that call's write is in progress.
+    var logStartBeforeWrite: Offset?
     /// The log's compaction state: the first dirty offset and the running round.
     var cleaning = CleaningState()
     /// Set while the log is copied to another log directory. It is not compacted meanwhile.

@@ -24,7 +24,7 @@ struct FetchState {
         let log = replica.log
         return last.fetchOffset != log.logEndOffset || last.currentLeaderEpoch != replica.leaderEpoch
             || last.lastFetchedEpoch != log.latestLeaderEpoch ?? .none
-            || last.logStartOffset != log.logStartOffset || last.topicID != replica.topicID
+            || last.logStartOffset != log.confirmedLogStartOffset || last.topicID != replica.topicID
             || replica.isSynced && last.syncedEndOffset != log.syncedEndOffset
     }
 

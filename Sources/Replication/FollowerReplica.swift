@@ -153,7 +153,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
         if log.highWatermark != before { wakeConsumers() }
         let start = min(leaderOffsets.logStart, log.highWatermark)
         // Fails where the disk does, and that ends the use of the log anyway.
-        if start > log.logStartOffset { try? log.advanceLogStart(to: ownStart(following: start)) }
+        if start > log.logStartOffset { try? log.advanceLogStartDurably(to: ownStart(following: start)) }
     }
 
     // MARK: Answers of the leader
@@ -162,7 +162,7 @@ public final class FollowerReplica: PartitionLogObserver, ReadableReplica {
     var request: ReplicaFetchPartition {
         ReplicaFetchPartition(
             partition: partition, topicID: topicID, fetchOffset: log.logEndOffset,
-            syncedEndOffset: log.syncedEndOffset, logStartOffset: log.logStartOffset,
+            syncedEndOffset: log.syncedEndOffset, logStartOffset: log.confirmedLogStartOffset,
             currentLeaderEpoch: leaderEpoch, lastFetchedEpoch: log.latestLeaderEpoch ?? .none,
             wantsRecords: true)
     }

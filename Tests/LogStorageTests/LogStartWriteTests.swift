@@ -30,6 +30,40 @@ struct LogStartWriteTests {
         #expect(try values(of: again).first?.offset == (isWritten ? 7 : 0))
     }
 
+    @Test("a follower confirms its log start offset when that is on the disk")
+    func follower() throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        let log = try log(0, node)
+        var steps: [() -> Void] = []
+        node.manager.fileWorker.submit = { _, work, then in steps += [work, then] }
+        try log.advanceLogStartDurably(to: Offset(7))
+        #expect(log.logStartOffset == Offset(7) && log.confirmedLogStartOffset == .zero)
+        while !steps.isEmpty { steps.removeFirst()() }
+        #expect(log.confirmedLogStartOffset == Offset(7))
+        try node.restart(power: true)
+        #expect(node.manager.all.map(\.logStartOffset) == [Offset(7)])
+    }
+
+    @Test("a producer of deleted segments is known after a power loss", arguments: [false, true])
+    func producerState(hasLostSnapshots: Bool) throws {
+        let node = try LogManagerTests.Node(directories: ["/one"])
+        var log: PartitionLog { get throws { try #require(node.manager.all.first) } }
+        func isDuplicate() throws -> Bool {
+            let now = node.clock.wallClockMilliseconds()
+            let batch = TestBatches.batch(timestamp: now, producerID: 7, producerEpoch: 0, sequence: 0)
+            return try log.appendAsLeader(batch, leaderEpoch: LeaderEpoch(0), durably: true).isDuplicate
+        }
+        _ = try self.log(0, node)
+        #expect(try !isDuplicate())
+        try node.append(80, to: log)
+        if hasLostSnapshots { try node.restart(power: true) }
+        try log.advanceHighWatermark(to: Offset(90))
+        try log.advanceLogStart(to: Offset(80))
+        #expect(node.manager.deleteOldSegments() > 0)
+        try node.restart(power: true)
+        #expect(try isDuplicate())
+    }
+
     @Test("those that wait for the disk at the same time share a write")
     func shared() throws {
         let node = try LogManagerTests.Node(directories: ["/one"])
