@@ -1,8 +1,11 @@
 """Commands, tools of Kafka and the balancer, while disks are slow and replicas or leaders move."""
 
+import itertools
 import json
+import re
 import signal
 import struct
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -156,3 +159,28 @@ def test_a_kafka_broker_that_joins_a_cluster_of_dmq_gets_no_setting_that_it_cann
     body += struct.pack(">b?b16sb", 0, False, 2, b"directory", 0)
     assert request(site.address, BROKER_REGISTRATION, 2, body)[5:7] == b"\0\0"
     assert "node 9" in site.dmq("topic create after -c segment.bytes=100000", 1)
+
+
+@pytest.mark.seconds(10)
+def test_a_trim_is_stored_on_every_replica_when_it_is_confirmed(system):
+    cluster = Cluster(system)
+    cluster.dmq("topic", "create", "events", "-p", 1)
+    Jobs(cluster.addresses[1], topic="events").send("a", "b")
+    eventually(lambda: len(cluster.partitions("events")[0]["isr"]) == 3)
+    cluster.dmq("topic", "trim", "events", "--all")
+    for node in cluster.running:
+        assert re.search(r"events 0 [1-9]", (cluster.data(node) / "log-start-offset-checkpoint").read_text())
+
+
+@pytest.mark.seconds(20)
+def test_a_drain_is_planned_while_replicas_move(system):
+    cluster = Cluster(system, WITHOUT_BALANCER)
+    cluster.start(4)
+    cluster.dmq("topic", "create", "events", "-p", 1)
+    with ThreadPoolExecutor(1) as pool:
+        plans = pool.submit(lambda: [cluster.dmq("broker", "drain", 1, "--dry-run") for _ in range(150)])
+        for node in itertools.takewhile(lambda _: not plans.done(), itertools.cycle([3, 4])):
+            move(cluster, [1, 2, node])
+            while cluster.partitions("events")[0]["replicas"] != [1, 2, node] and not plans.done():
+                pass
+        assert not [plan for plan in plans.result() if "no other broker" in plan]

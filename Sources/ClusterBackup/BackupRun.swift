@@ -52,9 +52,6 @@ public final class BackupRun {
         // Before the folder is created.
         let cluster = try await Admin(sharingTimeoutOf: client).describeCluster(includesFenced: true)
         brokerCount = cluster.brokers.count
-        for move in (try? await Admin(sharingTimeoutOf: client).listReassignments()) ?? [] {
-            moves[move.partition] = move.replicas.count - move.removing.count
-        }
         folder = try BackupFolder(writing: path, store, warn: observer.warn)
         content = try folder.read() ?? BackupContent(clusterID: cluster.clusterID, selection: selection)
         earlier = BackupContent(clusterID: content.clusterID, selection: content.selection)
@@ -70,7 +67,10 @@ public final class BackupRun {
             throw CommandFailure(
                 "the backup in \(folder.path) is of \(known); choose another folder for other topics")
         }
+        // The balancer begins and ends moves between any two requests.
+        await noteMoves()
         topics = try await findTopics()
+        await noteMoves()
         commits = try await readCommits(Set(topics.map(\.name)))
         try await merge(topics)
     }
@@ -137,6 +137,12 @@ public final class BackupRun {
     }
 
     // MARK: Topics
+
+    private func noteMoves() async {
+        for move in (try? await Admin(sharingTimeoutOf: client).listReassignments()) ?? [] {
+            moves[move.partition] = move.replicas.count - move.removing.count
+        }
+    }
 
     /// The selected topics that exist.
     /// - Throws: if a selection finds nothing that is or was in the cluster.

@@ -2,6 +2,7 @@ internal import Base
 public import ClusterRules
 public import DMQClient
 public import RecordFormat
+internal import SystemIO
 
 /// Moves the replicas of a broker to other brokers, and keeps new ones away from it. The broker may be dead.
 /// The controller carries out the moves, so they continue if the caller ends.
@@ -42,20 +43,21 @@ public struct BrokerDrain: Sendable {
 
     /// The most that a controller lists.
     private static let moveLimit = 10_000
+    private static let readingLimit = 10
 
     /// Plans the moves, and changes nothing.
     /// - Parameter replacement: gets each replica that it does not have yet.
     public init(emptying broker: Int32, onto replacement: Int32? = nil, _ admin: Admin) async throws {
         let brokers = try await admin.describeCluster(includesFenced: true).brokers
         let cordoned = await Cordon.brokers(among: brokers, admin)
-        // Before the topics: a move that ends in between then changes nothing.
-        let moves = try await admin.listReassignments()
-        let topics = try await admin.describeTopics().values.map { try $0.get() }
+        let racks = Cordon.openRacks(brokers, cordoned: cordoned.union([broker]))
+        let (topics, partitions) = try await Self.settledPlacement(admin) {
+            DrainPlan(emptying: broker, onto: replacement, $0, racks: racks).stuck
+        }
         let registration = brokers.first { $0.id == broker }
         guard registration != nil || topics.replicaCount(on: broker) > 0 else {
             throw CommandFailure("there is no broker \(broker); dmq broker list shows the brokers")
         }
-        let racks = Cordon.openRacks(brokers, cordoned: cordoned.union([broker]))
         if let replacement, racks[replacement] == nil {
             throw CommandFailure(
                 cordoned.contains(replacement)
@@ -69,7 +71,6 @@ public struct BrokerDrain: Sendable {
         wasCordoned = cordoned.contains(broker)
         let own = topics.flatMap(\.partitions).filter { $0.leader != nil && $0.replicas.contains(broker) }
         awaitedBrokers = Set(own.flatMap(\.offlineReplicas)).subtracting([broker]).sorted()
-        let partitions = Self.partitions(of: topics, moves)
         let plan = DrainPlan(emptying: broker, onto: replacement, partitions, racks: racks)
         let order = BalanceOrder.drain(broker: broker, replacement: replacement)
         let preview = registration == nil ? nil : try await Self.preview(order, admin)
@@ -108,16 +109,37 @@ public struct BrokerDrain: Sendable {
         return targets
     }
 
+    /// The topics come from a broker, which may still show a move that the controller has completed. Such a
+    /// partition seems to have one more replica, so it counts as stuck only if two readings agree.
+    private static func settledPlacement(
+        _ admin: Admin, stuck: ([DrainPlan.Partition]) -> [TopicPartition]
+    ) async throws -> ([TopicDescription], [DrainPlan.Partition]) {
+        var earlier: [[TopicPartition]] = []
+        while true {
+            // The balancer begins and ends moves between any two requests.
+            let before = try await admin.listReassignments()
+            let topics = try await admin.describeTopics().values.map { try $0.get() }
+            let partitions = partitions(of: topics, try await admin.listReassignments() + before)
+            let found = stuck(partitions)
+            if found.isEmpty || found == earlier.last || earlier.count == readingLimit {
+                return (topics, partitions)
+            }
+            earlier.append(found)
+            Pause().wait(nanoseconds: .nanoseconds(milliseconds: 500))
+        }
+    }
+
+    /// - Parameter moves: the newest first.
     private static func partitions(
         of topics: [TopicDescription], _ moves: [OngoingReassignment]
     ) -> [DrainPlan.Partition] {
-        let removing = Dictionary(
-            moves.map { ($0.partition, $0.removing) }, uniquingKeysWith: { first, _ in first })
+        let moving = Dictionary(moves.map { ($0.partition, $0) }, uniquingKeysWith: { first, _ in first })
         return topics.sorted { $0.name < $1.name }.flatMap { topic in
             topic.partitions.map { partition in
                 let place = TopicPartition(topic: topic.name, partition: partition.partition)
                 return DrainPlan.Partition(
-                    place: place, replicas: partition.replicas, removing: removing[place] ?? [],
+                    place: place, replicas: moving[place]?.replicas ?? partition.replicas,
+                    removing: moving[place]?.removing ?? [],
                     hasLeader: partition.leader != nil)
             }
         }
