@@ -1,4 +1,4 @@
-"""The Python worker of docs/queues.md, as it is printed, on three brokers."""
+"""The workers of docs/queues.md, as they are printed, on three brokers."""
 
 import random
 import re
@@ -84,6 +84,30 @@ def test_no_job_waits_behind_a_slow_or_killed_worker(system):
     next(process for process, log in workers.all if "slow" in log.read_text()).kill()
     eventually(lambda: len(workers.times("begins", "slow")) > 1)
     assert len(workers.jobs.describe()["members"]) == 3, "the job has waited for the end of the session"
+
+
+@pytest.mark.seconds(25)
+def test_rest_workers_get_through_a_burst_a_slow_job_and_a_kill(system):
+    cluster = Cluster(system, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster.dmq("queue", "create", "jobs", "-p", 3, "--lock", "15s", "--backoff", "100ms")
+    jobs, burst = Jobs(cluster.addresses[1]), ["slow", *(f"job{number}" for number in range(60))]
+    block = re.search(r"## Over REST\n\n```sh\n(.*?)```", (ROOT / "docs/queues.md").read_text(), re.DOTALL)
+    _, receive, parse, accept = block[1].splitlines()
+
+    def start(node, run):
+        folder = system.new_path("worker")
+        folder.mkdir()
+        code = f"cd {folder}; while :; do {receive}; {parse} || continue; cat job.json; {run}; {accept}; done"
+        return system.start("worker", "sh", "-c", code.replace("localhost:9092", cluster.addresses[node]))
+
+    jobs.send("first")
+    start(1, "kill -9 $$")[0].wait(60)
+    logs = [start(node, "grep -q slow job.json && sleep 3")[1] for node in cluster.running]
+    for partition in range(3):
+        jobs.send(*burst[partition::3], partition=partition)
+    eventually(lambda: " 0 unfinished" in cluster.dmq("queue", "describe", "jobs"))
+    runs = re.findall(r'"value":"(\w+)"', "".join(log.read_text() for log in logs))
+    assert sorted(runs) == sorted(["first", *burst])
 
 
 @pytest.mark.seconds(10)

@@ -63,6 +63,46 @@ struct ShareConsumerTests {
         }
     }
 
+    @Test func `the worker of the manual gets through a burst, a slow job and a kill`() async throws {
+        try await withQueue(count: 50, settings: [("share.record.lock.duration.ms", .set("3s"))]) {
+            client, broker in
+            @Sendable func work(_ client: Client, run: (ShareRecord) async -> Bool) async throws {
+                var configuration = ShareConsumerConfiguration(groupID: "workers", topics: ["jobs"])
+                configuration.maximumRecordCount = 1
+                try await client.withShareConsumer(configuration) { consumer in
+                    for try await job in consumer.records {
+                        if await run(job) { consumer.accept(job) } else { consumer.release(job) }
+                    }
+                }
+            }
+            let doomed = try Client(ClientConfiguration(bootstrapServers: [broker.address]))
+            try? await work(doomed) { _ in
+                await doomed.close()
+                return true
+            }
+            let (begun, report) = AsyncStream<UInt8>.makeStream()
+            let tasks = (0..<3).map { _ in
+                Task {
+                    try await work(client) { job in
+                        report.yield(job.value?.first ?? .max)
+                        if job.value == [1] { try? await Task.sleep(for: .seconds(5)) }
+                        return true
+                    }
+                }
+            }
+            while try await progress(client)?.startOffset != Offset(50) {
+                try await Task.sleep(for: .milliseconds(50))
+            }
+            for task in tasks {
+                task.cancel()
+                _ = await task.result
+            }
+            report.finish()
+            let runs: [UInt8] = await begun.reduce([]) { $0 + [$1] }
+            #expect(runs.sorted() == Array(0..<50))
+        }
+    }
+
     @Test func `members share one batch, and get each record once`() async throws {
         try await withQueue(count: 6) { client, _ in
             var configuration = workers
