@@ -1,8 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// The order of the targets is the order of the levels in docs/architecture.md: a module imports only what
-// stands above it here. Tests/TidyTests holds the table of allowed imports and compares it with the sources.
+// Tests/TidyTests holds the table of allowed imports, and compares it with this file and with the sources.
 
 // Without MemberImportVisibility: which module of the C library a type like `timespec` is said to come from
 // depends on the order in which the compiler builds them, so that the same sources would build on one day and
@@ -84,16 +83,16 @@ let fuzzers: Target =
         name: "dmq-fuzz", dependencies: fuzzerDependencies, path: "Tests/FuzzTests",
         exclude: ["FuzzHarnessTests.swift"], swiftSettings: strict)
 
-let package = Package(
-    name: "dmq",
-    products: [
-        .library(name: "DMQClient", targets: ["DMQClient"]),
-        .library(name: "EmbeddedBroker", targets: ["EmbeddedBroker"]),
-    ],
-    traits: Set(([allLibraries] + traits.values).map { Trait(name: $0) })
-        .union([.default(enabledTraits: [allLibraries])]),
-    targets: [
-        // Level 0: system libraries, C shims, vocabulary.
+/// Places targets in the folder of their layer. docs/architecture.md describes the layers.
+func layer(_ name: String, _ targets: Target...) -> [Target] {
+    for target in targets { target.path = "Sources/\(name)/\(target.name)" }
+    return targets
+}
+
+let layers: [[Target]] = [
+    // System libraries, and the C code that Swift needs to call them.
+    layer(
+        "CLibraries",
         .systemLibrary(name: "CLiburing", pkgConfig: "liburing", providers: [.apt(["liburing-dev"])]),
         .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
         .systemLibrary(name: "CZstd", pkgConfig: "libzstd", providers: [.apt(["libzstd-dev"])]),
@@ -106,54 +105,30 @@ let package = Package(
         .systemLibrary(name: "CCurl"),
         .systemLibrary(name: "CExpat"),
         .systemLibrary(name: "CLinux"),
-        .target(name: "CShims", cSettings: optimized),
-        // The pages of the web console, which the compiler embeds.
-        .target(name: "CConsole", exclude: ["Pages"]),
+        .target(name: "CShims", cSettings: optimized)),
+
+    // What knows nothing of brokers: system calls, text formats, settings and command lines.
+    layer(
+        "Support",
         library("Base"),
         library("Names"),
-
-        // Level 1: system calls, and record batches.
+        library("TextFormats", ["Base", "Names"]),
         library("SystemIO", ["Base", optional("CLiburing"), "CLinux", "COpenSSL", "CShims"]),
+        library("Settings", ["Base", "TextFormats"]),
+        library("CommandLineKit", ["Base", "TextFormats"]),
+        library("WebClient", ["CCurl"]),
+        library("OpenTelemetry", ["Names", "RecordFormat"])),
+
+    // Record batches, the storage engine, buckets and the formats in them.
+    layer(
+        "Storage",
         library(
             "RecordFormat",
             [
                 "Base", "Names", optional("CLZ4"), optional("CZstd"), optional("CSnappy"), optional("CZlib"),
                 "CShims",
             ]),
-
-        // Level 1: JSON, properties files, sizes, durations and times as text; requests to web servers.
-        library("TextFormats", ["Base", "Names"]),
-        library("WebClient", ["CCurl"]),
-
-        // Level 2: settings, command lines, and the messages of OpenTelemetry.
-        library("Settings", ["Base", "TextFormats"]),
-        library("CommandLineKit", ["Base", "TextFormats"]),
-        library("OpenTelemetry", ["Names", "RecordFormat"]),
-
-        // Level 2: the storage engine.
         library("LogStorage", ["Base", "TextFormats", "Names", "SystemIO", "RecordFormat"]),
-        library("Transport", ["Base", "TextFormats", "SystemIO"]),
-
-        // Level 2: identities and permissions.
-        library("Security", ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
-
-        // Level 2: Raft, as a state machine without I/O.
-        library("RaftConsensus", ["Base"]),
-
-        // Level 2: the wire protocol, generated from its schemas by tools/schema.
-        .target(
-            name: "KafkaProtocol", dependencies: ["Base", "Names", "RecordFormat"], exclude: ["Schemas"],
-            swiftSettings: common),
-
-        // Level 3: the cluster's metadata.
-        library(
-            "ClusterMetadata",
-            ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
-
-        // Level 3: placement, drain, health, lag and offset reset, as pure functions.
-        library("ClusterRules", ["Base", "Names", "RecordFormat"]),
-
-        // Level 3: buckets of S3, and folders that stand for them.
         library(
             "ObjectStore",
             [
@@ -161,32 +136,29 @@ let package = Package(
                 "WebClient", "COpenSSL",
                 "CExpat",
             ]),
-
-        // Level 3: the delivery state of share partitions, as a state machine without I/O.
-        library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
-
-        // Level 3: the balancer's planner, as a pure function.
-        library("Balancing", ["Base", "Names", "RecordFormat"]),
-
-        // Level 3: leaders, followers and in-sync replicas.
-        library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
-
-        // Level 3: connections to nodes, and the client.
-        library("NodeLinks", ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"]),
-        .target(
-            name: "DMQClient",
-            dependencies: [
-                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
-                "Transport",
-                "NodeLinks",
-            ], exclude: ["PublicInterface.txt"], swiftSettings: common),
-
-        // Level 4: tiered storage: what to upload and delete, and the formats in the bucket.
         library(
             "RemoteLog",
-            ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"]),
+            ["Base", "Names", "TextFormats", "SystemIO", "RecordFormat", "LogStorage", "ObjectStore"])),
 
-        // Level 4: the controller, which changes the metadata.
+    // The wire protocol with its generator, connections, identities and permissions.
+    layer(
+        "Network",
+        .target(
+            name: "KafkaProtocol", dependencies: ["Base", "Names", "RecordFormat"], exclude: ["Schemas"],
+            swiftSettings: common),
+        library("ProtocolSchema", ["Base"]),
+        library("Transport", ["Base", "TextFormats", "SystemIO"]),
+        library("Security", ["Base", "TextFormats", "WebClient", "Names", "SystemIO", "COpenSSL"]),
+        library("NodeLinks", ["Base", "Names", "SystemIO", "Security", "KafkaProtocol", "Transport"])),
+
+    // Raft, the metadata and its controller, replication, and the balancer's planner.
+    layer(
+        "Cluster",
+        library("RaftConsensus", ["Base"]),
+        library("ClusterRules", ["Base", "Names", "RecordFormat"]),
+        library(
+            "ClusterMetadata",
+            ["Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterRules"]),
         library(
             "RaftController",
             [
@@ -194,19 +166,24 @@ let package = Package(
                 "KafkaProtocol",
                 "ClusterMetadata", "ClusterRules", "RaftConsensus",
             ]),
+        library("Replication", ["Base", "Names", "SystemIO", "RecordFormat", "LogStorage"]),
+        library("Balancing", ["Base", "Names", "RecordFormat"])),
 
-        // Level 4: groups, committed offsets and transactions.
+    // Queues, groups, transactions and mirrors, as state machines without I/O.
+    layer(
+        "Features",
+        library("Queues", ["Base", "Names", "RecordFormat", "KafkaProtocol"]),
         library("Coordinators", ["Base", "Names", "RecordFormat", "KafkaProtocol", "Queues"]),
-
-        // Level 4: the decisions of mirrors, as pure functions.
         library(
             "Mirror",
             [
                 "Base", "Names", "RecordFormat", "KafkaProtocol", "Security", "ClusterMetadata",
                 "ClusterRules",
-            ]),
+            ])),
 
-        // Level 5: the node.
+    // The broker, which runs all of that, and a node for the tests of other programs.
+    layer(
+        "Node",
         library(
             "Broker",
             [
@@ -217,16 +194,28 @@ let package = Package(
                 "NodeLinks", "ClusterMetadata", "Replication", "RaftController", "Coordinators", "Security",
                 "ClusterRules", "Balancing", "Mirror", "Queues",
             ]),
+        library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"])),
 
-        // Level 5: what the commands that manage a cluster share, and draining a broker.
+    // The Swift client.
+    layer(
+        "Client",
+        .target(
+            name: "DMQClient",
+            dependencies: [
+                "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "KafkaProtocol",
+                "Transport",
+                "NodeLinks",
+            ], exclude: ["PublicInterface.txt"], swiftSettings: common)),
+
+    // What operators use: the work of commands, backups, the REST interface and the web console.
+    layer(
+        "Admin",
         library(
             "ClusterTools",
             [
                 "Base", "Names", "SystemIO", "RecordFormat", "ClusterRules", "DMQClient", "KafkaProtocol",
                 "ClusterMetadata", "Mirror",
             ]),
-
-        // Level 6: backup and restore; export of metadata to SQLite.
         library(
             "ClusterBackup",
             [
@@ -240,11 +229,7 @@ let package = Package(
                 "Base", "TextFormats", "Names", "SystemIO", "RecordFormat", "Security", "ClusterRules",
                 "DMQClient", "ClusterTools", "CSQLite",
             ]),
-
-        // Level 6: a node for the tests of other programs.
-        library("EmbeddedBroker", ["Base", "Names", "SystemIO", "RecordFormat", "Settings", "Broker"]),
-
-        // Level 6: the REST interface.
+        .target(name: "CConsole", exclude: ["Pages"]),
         library(
             "AdminHTTP",
             [
@@ -252,12 +237,11 @@ let package = Package(
                 "Transport",
                 "Security",
                 "ClusterRules", "DMQClient", "Broker", "CMicrohttpd", "CConsole", "Mirror",
-            ]),
+            ])),
 
-        // Level 6: the generator of KafkaProtocol.
-        library("ProtocolSchema", ["Base"]),
-
-        // Level 7: executables.
+    // The executables.
+    layer(
+        "Programs",
         executable(
             "dmq",
             [
@@ -265,14 +249,6 @@ let package = Package(
                 "Security", "DMQClient", "Broker",
                 "AdminHTTP", "ClusterMetadata", "ClusterRules", "ClusterTools", "ClusterBackup",
                 "ClusterExport", "ObjectStore", "KafkaProtocol", "Mirror",
-            ]),
-        executable("dmq-schema", ["ProtocolSchema"]),
-        executable(
-            "dmq-dump-log",
-            [
-                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
-                "KafkaProtocol", "ClusterMetadata",
-                "ObjectStore", "RemoteLog",
             ]),
         executable(
             "dmq-bench",
@@ -283,6 +259,25 @@ let package = Package(
                 "RaftController", "Balancing", "DMQClient", "CBaseline", "CAllocationCounter",
                 "ObjectStore", "RemoteLog", "WebClient",
             ]),
+        executable(
+            "dmq-dump-log",
+            [
+                "Base", "CommandLineKit", "TextFormats", "Names", "SystemIO", "RecordFormat", "LogStorage",
+                "KafkaProtocol", "ClusterMetadata",
+                "ObjectStore", "RemoteLog",
+            ]),
+        executable("dmq-schema", ["ProtocolSchema"])),
+]
+
+let package = Package(
+    name: "dmq",
+    products: [
+        .library(name: "DMQClient", targets: ["DMQClient"]),
+        .library(name: "EmbeddedBroker", targets: ["EmbeddedBroker"]),
+    ],
+    traits: Set(([allLibraries] + traits.values).map { Trait(name: $0) })
+        .union([.default(enabledTraits: [allLibraries])]),
+    targets: [
         .target(
             name: "CBaseline", dependencies: ["CShims"], path: "Benchmarks/CBaseline",
             cSettings: optimized),
@@ -290,7 +285,7 @@ let package = Package(
             name: "CAllocationCounter", path: "Benchmarks/AllocationCounter",
             cSettings: optimized),
 
-        // Tests, in the same order.
+        // Tests.
         .target(
             name: "SimulationKit", dependencies: ["Base", "SystemIO", "RecordFormat"],
             path: "Tests/SimulationKit",
@@ -383,6 +378,8 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+package.targets += layers.joined()
 
 /// The named targets and all that they depend on.
 func closure(of names: [String], in targets: [Target]) -> Set<String> {

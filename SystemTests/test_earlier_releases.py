@@ -22,7 +22,7 @@ FEATURE_RELEASES = [
 ]
 ENDS = ["clean", "killed"]
 # tools/client-interface makes sure that this file lists what the module declares.
-CLIENT_INTERFACE = ROOT / "Sources/DMQClient/PublicInterface.txt"
+CLIENT_INTERFACE = ROOT / "Sources/Client/DMQClient/PublicInterface.txt"
 # The stored records and offsets are older than the default retention times.
 SETTINGS = {"log.retention.ms": "-1", "offsets.retention.minutes": "1000000"}
 

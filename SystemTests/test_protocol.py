@@ -79,7 +79,7 @@ def test_the_manual_lists_the_versions_that_are_served(system):
     assert {key: row[1] for key, row in rows.items() if row[1] != "no"} == {
         key: versions for key, versions in served.items() if key < 200
     }
-    for schema in (ROOT / "Sources/KafkaProtocol/Schemas").glob("*.schema"):
+    for schema in (ROOT / "Sources/Network/KafkaProtocol/Schemas").glob("*.schema"):
         for name, key in re.findall(r"^api (\w+) (\d+)", schema.read_text(), re.M):
             assert int(key) >= 200 or rows[int(key)][0] == name
 

@@ -155,7 +155,7 @@ import Testing
     private func handler(_ name: String) throws -> String {
         let root = URL(fileURLWithPath: #filePath + "/../../..").standardized
         return try String(
-            contentsOfFile: "\(root.path)/Sources/Broker/Handlers/\(name).swift", encoding: .utf8)
+            contentsOfFile: "\(root.path)/Sources/Node/Broker/Handlers/\(name).swift", encoding: .utf8)
     }
 
     private func changeAccess(_ client: BrokerClient) throws {

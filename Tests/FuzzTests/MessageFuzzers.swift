@@ -92,7 +92,7 @@ private func whole<Whole: Message>(
 /// All messages of the schema files, by name.
 private let schemas: [String: MessageSchema] = {
     let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().appendingPathComponent("Sources/KafkaProtocol/Schemas")
+        .deletingLastPathComponent().appendingPathComponent("Sources/Network/KafkaProtocol/Schemas")
     var result: [String: MessageSchema] = [:]
     for path in (try? FileManager.default.subpathsOfDirectory(atPath: folder.path)) ?? [] {
         guard path.hasSuffix(".schema"),

@@ -8,7 +8,7 @@ struct GeneratorTests {
     @Test("the generated files that are checked in are what the generator makes of the schemas")
     func current() throws {
         let made = try GeneratedFiles.all(from: try SchemaFiles.schemaTexts())
-        let found = try SchemaFiles.texts("Sources/KafkaProtocol/Generated", suffix: ".swift")
+        let found = try SchemaFiles.texts("Sources/Network/KafkaProtocol/Generated", suffix: ".swift")
         #expect(made.count > 150)
         #expect(Set(made.keys) == Set(found.keys), "run tools/schema")
         for (path, text) in made where found[path] != text {

@@ -19,7 +19,7 @@ enum SchemaFiles {
     }
 
     static func schemaTexts() throws -> [String: String] {
-        try texts("Sources/KafkaProtocol/Schemas", suffix: ".schema")
+        try texts("Sources/Network/KafkaProtocol/Schemas", suffix: ".schema")
     }
 
     /// All messages by Kafka's name.

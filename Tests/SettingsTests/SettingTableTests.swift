@@ -49,7 +49,7 @@ struct SettingTableTests {
     @Test("every setting that is declared stands in the table")
     func complete() throws {
         let folder = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../Sources/Settings/Table")
+            .appending(path: "../../Sources/Support/Settings/Table")
         var declared: [String] = []
         for file in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
             let text = try String(contentsOf: folder.appending(path: file), encoding: .utf8)

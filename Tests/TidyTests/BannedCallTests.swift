@@ -115,7 +115,7 @@ let bannedCalls: [BannedCall] = [
         in: inProduct),
     BannedCall(
         ["Service"], /\b(?!LaneService)[A-Z]\w+Service\b/, "a lane knows its services only as LaneService",
-        in: { $0.path.hasPrefix("Sources/Broker/Lane/") }),
+        in: { $0.path.hasPrefix("Sources/Node/Broker/Lane/") }),
     BannedCall(["Ounchecked"], /-Ounchecked/, "checks stay on in release builds", in: everywhere),
 ]
 
@@ -182,27 +182,27 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test(
         "a banned call is found where it is banned",
         arguments: [
-            ("Sources/LogStorage/A.swift", "let now = Date()"),
+            ("Sources/Storage/LogStorage/A.swift", "let now = Date()"),
             ("Tests/BaseTests/A.swift", "let now = ContinuousClock.now"),
-            ("Sources/Base/A.swift", "var g = SystemRandomNumberGenerator()"),
-            ("Sources/Base/A.swift", "let x = Int.random(in: 0..<5)"),
-            ("Sources/Base/A.swift", "let x = list.shuffled()"),
+            ("Sources/Support/Base/A.swift", "var g = SystemRandomNumberGenerator()"),
+            ("Sources/Support/Base/A.swift", "let x = Int.random(in: 0..<5)"),
+            ("Sources/Support/Base/A.swift", "let x = list.shuffled()"),
             ("Tests/BaseTests/A.swift", "let x = Mutex(0)"),
-            ("Sources/Base/A.swift", "let x = try! open()"),
-            ("Sources/Base/A.swift", "let x = y as! Int"),
-            ("Sources/Base/A.swift", "    print(x)"),
-            ("Sources/Base/A.swift", "precondition(x > 0)"),
-            ("Sources/dmq-bench/A.swift", "fatalError(text)"),
-            ("Sources/LogStorage/A.swift", "func f(_ p: UnsafeRawPointer) {}"),
-            ("Sources/LogStorage/A.swift", "x.withUnsafeBytes { $0 }"),
-            ("Sources/Base/A.swift", "package func f() {}"),
+            ("Sources/Support/Base/A.swift", "let x = try! open()"),
+            ("Sources/Support/Base/A.swift", "let x = y as! Int"),
+            ("Sources/Support/Base/A.swift", "    print(x)"),
+            ("Sources/Support/Base/A.swift", "precondition(x > 0)"),
+            ("Sources/Programs/dmq-bench/A.swift", "fatalError(text)"),
+            ("Sources/Storage/LogStorage/A.swift", "func f(_ p: UnsafeRawPointer) {}"),
+            ("Sources/Storage/LogStorage/A.swift", "x.withUnsafeBytes { $0 }"),
+            ("Sources/Support/Base/A.swift", "package func f() {}"),
             ("Tests/BaseTests/A.swift", "try await Task.sleep(for: .seconds(1))"),
             ("Tests/BaseTests/A.swift", "@Test(.disabled()) func f() {}"),
-            ("Sources/Base/A.swift", "struct LogHelper {}"),
-            ("Sources/Broker/A.swift", "let end = now + UInt64(pause) * 1_000_000"),
-            ("Sources/Broker/Lane/A.swift", "let groups: GroupService"),
-            ("Sources/Broker/A.swift", "let age = now.rawValue - first"),
-            ("Sources/Coordinators/A.swift", "let end = now.monotonicMilliseconds + pause"),
+            ("Sources/Support/Base/A.swift", "struct LogHelper {}"),
+            ("Sources/Node/Broker/A.swift", "let end = now + UInt64(pause) * 1_000_000"),
+            ("Sources/Node/Broker/Lane/A.swift", "let groups: GroupService"),
+            ("Sources/Node/Broker/A.swift", "let age = now.rawValue - first"),
+            ("Sources/Features/Coordinators/A.swift", "let end = now.monotonicMilliseconds + pause"),
         ])
     func findsBanned(path: String, text: String) {
         #expect(bannedCallFaults([ProjectFile(path: path, text: text)]).count == 1)
@@ -211,13 +211,13 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test(
         "what only looks like a banned call is left alone",
         arguments: [
-            ("Sources/Base/A.swift", "// let now = Date()"),
-            ("Sources/Base/A.swift", "let text = \"try! print(x)\""),
-            ("Sources/dmq-bench/A.swift", "print(x)"),
-            ("Sources/Base/A.swift", "fingerprint(x); log.print(y)"),
-            ("Sources/Base/A.swift", "let x = Int.random(in: 0..<5, using: &generator)"),
-            ("Sources/SystemIO/A.swift", "func f(_ p: UnsafeRawPointer) {}"),
-            ("Sources/Base/Invariant.swift", "fatalError(text)"),
+            ("Sources/Support/Base/A.swift", "// let now = Date()"),
+            ("Sources/Support/Base/A.swift", "let text = \"try! print(x)\""),
+            ("Sources/Programs/dmq-bench/A.swift", "print(x)"),
+            ("Sources/Support/Base/A.swift", "fingerprint(x); log.print(y)"),
+            ("Sources/Support/Base/A.swift", "let x = Int.random(in: 0..<5, using: &generator)"),
+            ("Sources/Support/SystemIO/A.swift", "func f(_ p: UnsafeRawPointer) {}"),
+            ("Sources/Support/Base/Invariant.swift", "fatalError(text)"),
             ("Tests/BaseTests/A.swift", "let x = y as! Int"),
         ])
     func leavesOthers(path: String, text: String) {
@@ -227,9 +227,12 @@ func unfinishedFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test("an unchecked Sendable without a reason and unfinished work are found")
     func findsOthers() {
         let bare = "final class A: @" + "unchecked Sendable {}"
-        #expect(unprovenSendableFaults([ProjectFile(path: "Sources/Base/A.swift", text: bare)]).count == 1)
+        #expect(
+            unprovenSendableFaults([ProjectFile(path: "Sources/Support/Base/A.swift", text: bare)]).count == 1
+        )
         let proven = "/// Only the lane's thread touches it.\n" + bare
-        #expect(unprovenSendableFaults([ProjectFile(path: "Sources/Base/A.swift", text: proven)]) == [])
+        #expect(
+            unprovenSendableFaults([ProjectFile(path: "Sources/Support/Base/A.swift", text: proven)]) == [])
         let unfinished = ProjectFile(path: "docs/a.md", text: "fine\nTO" + "DO: write\n")
         #expect(unfinishedFaults([unfinished]).map(\.line) == [2])
     }

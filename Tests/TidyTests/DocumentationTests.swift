@@ -191,9 +191,9 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
     @Test("the settings that the storage engine goes by are on the page about them")
     func settings() {
         let code =
-            Repository.text("Sources/LogStorage/LogConfiguration.swift")
-            + Repository.text("Sources/LogStorage/LogStore.swift")
-            + Repository.text("Sources/LogStorage/Cleaning/CleanerConfiguration.swift")
+            Repository.text("Sources/Storage/LogStorage/LogConfiguration.swift")
+            + Repository.text("Sources/Storage/LogStorage/LogStore.swift")
+            + Repository.text("Sources/Storage/LogStorage/Cleaning/CleanerConfiguration.swift")
         #expect(declaredSettings(in: code).count > 10)
         let page = documentedSettings(in: Repository.text("docs/configuration.md"))
         #expect(declaredSettings(in: code).subtracting(page) == [])
@@ -221,10 +221,11 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
 
             public func known() {}
             """
-        let file = ProjectFile(path: "Sources/Base/A.swift", text: text)
+        let file = ProjectFile(path: "Sources/Support/Base/A.swift", text: text)
         #expect(undocumentedFaults([file], described: ["known"]).map(\.line) == [1, 10, 14])
         let demanding = ProjectFile(
-            path: "Sources/Base/P.swift", text: "public protocol P {\n    func known()\n}\nfunc other() {}")
+            path: "Sources/Support/Base/P.swift",
+            text: "public protocol P {\n    func known()\n}\nfunc other() {}")
         #expect(protocolFunctions(in: [demanding]).isSuperset(of: ["known"]))
         #expect(!protocolFunctions(in: [demanding]).contains("other"))
     }
@@ -232,7 +233,8 @@ func proseLines(of file: ProjectFile) -> [(line: Int, text: Substring)] {
     @Test("a type that no source has is found in the documentation")
     func findsUnknownNames() {
         let files = [
-            ProjectFile(path: "Sources/Base/A.swift", text: "struct LogThing {\n    let x: OtherThing }"),
+            ProjectFile(
+                path: "Sources/Support/Base/A.swift", text: "struct LogThing {\n    let x: OtherThing }"),
             ProjectFile(
                 path: "docs/a.md",
                 text: "`LogThing` `OtherThing.x` `LogThin`\n`Log` `GoneThing.y(z:)` NoCode\n```\n`NoName`"),

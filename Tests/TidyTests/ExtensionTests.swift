@@ -3,13 +3,13 @@ import Testing
 /// Types of the module `Broker` that more than three files outside their folder extend. Parts of the module
 /// that share such a type cannot be understood or tested separately.
 ///
-/// A folder is a direct subfolder of `Sources/Broker`, or `Sources/Broker` itself. Types that are declared
+/// A folder is a direct subfolder of `Sources/Node/Broker`, or `Sources/Node/Broker` itself. Types that are declared
 /// inside others do not count.
 func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     let declaration = /^(?:[@\w()]+ +)*(?:struct|class|enum|protocol|actor) +(\w+)/
     let extending = /^(?:[@\w()]+ +)*extension +(\w+)(?![\w.])/
     func folder(_ file: ProjectFile) -> String {
-        file.path.split(separator: "/").dropLast().prefix(3).joined(separator: "/")
+        file.path.split(separator: "/").dropLast().prefix(4).joined(separator: "/")
     }
     let sources = files.filter { $0.isSwift && $0.path.hasPrefix("Sources/") }
     var homes: [Substring: [(file: ProjectFile, line: Int)]] = [:]
@@ -48,7 +48,7 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test("a type that four files of other folders extend is found")
     func findsScattered() {
         func file(_ path: String, _ text: String) -> ProjectFile {
-            ProjectFile(path: "Sources/" + path, text: text)
+            ProjectFile(path: "Sources/Node/" + path, text: text)
         }
         let home = file(
             "Broker/Lane/Lane.swift", "import Base\n\n@frozen final class Lane {}\nstruct Other {}")
@@ -67,7 +67,7 @@ func scatteredTypeFaults(_ files: [ProjectFile]) -> [Fault] {
         #expect(scatteredTypeFaults([home, neighbour] + guests + harmless) == [])
         let fourth = file("AdminHTTP/E.swift", "extension Lane {}")
         let faults = scatteredTypeFaults([home, neighbour, fourth] + guests + harmless)
-        #expect(faults.map(\.path) == ["Sources/Broker/Lane/Lane.swift"])
+        #expect(faults.map(\.path) == ["Sources/Node/Broker/Lane/Lane.swift"])
         #expect(faults.map(\.line) == [3])
     }
 }

@@ -45,7 +45,11 @@ func declaredTargets(in manifest: String) -> [String: [String]] {
 /// name.
 func declaredFolders(in manifest: String) -> [String] {
     let named = manifest.matches(of: /\bpath:\s*"([^"]+)"/).map { String($0.1) }
-    return named + declaredTargets(in: manifest).keys.flatMap { ["Sources/\($0)", "Tests/\($0)"] }
+    let layered = manifest.split(separator: " layer(").dropFirst().flatMap { part -> [String] in
+        guard let layer = part.prefixMatch(of: /\s*"(\w+)"/)?.1 else { return [] }
+        return declaredTargets(in: String(part)).keys.map { "Sources/\(layer)/\($0)" }
+    }
+    return named + layered + declaredTargets(in: manifest).keys.map { "Tests/\($0)" }
 }
 
 /// Imports that the table forbids or that the manifest does not declare.
@@ -166,7 +170,7 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
     func sorting() {
         expectNone(unsharedSortFaults(Repository.sources, targets: targets))
         let files = ["", "import Base\n"].map {
-            ProjectFile(path: "Sources/A/A.swift", text: $0 + "a.sorted()")
+            ProjectFile(path: "Sources/Node/A/A.swift", text: $0 + "a.sorted()")
         }
         #expect(unsharedSortFaults(files, targets: ["A": ["Base"]]).map(\.line) == [1])
     }
@@ -178,7 +182,7 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
             ModuleRule("High", level: 1, ["Low"], system: ["Synchronization"]),
         ]
         func messages(_ text: String, _ target: String, declared: [String]) -> Int {
-            let file = ProjectFile(path: "Sources/\(target)/A.swift", text: text)
+            let file = ProjectFile(path: "Sources/Node/\(target)/A.swift", text: text)
             return importFaults([file], rules: rules, targets: [target: declared]).count
         }
         #expect(messages("internal import Low", "High", declared: ["Low"]) == 0)
@@ -201,7 +205,7 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
         #expect(faults.contains { $0.contains("names C, which is no target") })
         #expect(faults.contains { $0.contains("target D has no row") })
         let unused = unusedDependencyFaults(
-            [ProjectFile(path: "Sources/A/A.swift", text: "import C")], targets: ["A": ["B", "C"]])
+            [ProjectFile(path: "Sources/Node/A/A.swift", text: "import C")], targets: ["A": ["B", "C"]])
         #expect(unused.map(\.message) == ["A depends on B and never imports it"])
     }
 
@@ -219,7 +223,7 @@ private func moduleName(_ target: String) -> String { target.replacing("-", with
                 .testTarget(name: "D", dependencies: shared, exclude: ["E"])
                 """)
         #expect(declaredFolders(in: #"library("A"), .target(name: "C", path: "Else")"#).contains("Else"))
-        #expect(declaredFolders(in: #"library("A")"#) == ["Sources/A", "Tests/A"])
+        #expect(declaredFolders(in: #" layer("L", library("A"))"#) == ["Sources/L/A", "Tests/A"])
         #expect(
             targets == ["A": [], "B": ["A"], "BTests": ["A", "B"], "CX": [], "C": ["A"], "D": ["A", "B"]])
     }

@@ -197,15 +197,15 @@ func decisionFaults(_ files: [ProjectFile]) -> [Fault] {
 
     @Test("a dead file, a stray folder and a placeholder are found")
     func findsDead() {
-        let used = ProjectFile(path: "Sources/Base/A.swift", text: "struct A { let b: Int }")
+        let used = ProjectFile(path: "Sources/Support/Base/A.swift", text: "struct A { let b: Int }")
         let user = ProjectFile(path: "Tests/BaseTests/T.swift", text: "_ = A(b: 1) // Dead")
-        let dead = ProjectFile(path: "Sources/Base/Dead.swift", text: "struct Dead { func rot() {} }")
-        #expect(deadFileFaults([used, user, dead]).map(\.path) == ["Sources/Base/Dead.swift"])
-        let stray = ProjectFile(path: "Sources/Old/A.swift", text: "")
-        let holder = ProjectFile(path: "Sources/Base/Placeholder.swift", text: "")
+        let dead = ProjectFile(path: "Sources/Support/Base/Dead.swift", text: "struct Dead { func rot() {} }")
+        #expect(deadFileFaults([used, user, dead]).map(\.path) == ["Sources/Support/Base/Dead.swift"])
+        let stray = ProjectFile(path: "Sources/Node/Old/A.swift", text: "")
+        let holder = ProjectFile(path: "Sources/Support/Base/Placeholder.swift", text: "")
         #expect(
-            deadFolderFaults([used, stray, holder], folders: ["Sources/Base"]).map(\.path)
-                == ["Sources/Old/A.swift", "Sources/Base/Placeholder.swift"])
+            deadFolderFaults([used, stray, holder], folders: ["Sources/Support/Base"]).map(\.path)
+                == ["Sources/Node/Old/A.swift", "Sources/Support/Base/Placeholder.swift"])
     }
 
     @Test("a tool without documentation is found")

@@ -184,11 +184,11 @@ func lineLengthFaults(_ files: [ProjectFile]) -> [Fault] {
         func file(_ lines: Int) -> [ProjectFile] {
             [
                 ProjectFile(
-                    path: "Sources/Base/A.swift",
+                    path: "Sources/Support/Base/A.swift",
                     text: "func f() {\n" + String(repeating: "x()\n", count: lines - 2) + "}")
             ]
         }
-        let key = "Sources/Base/A.swift f"
+        let key = "Sources/Support/Base/A.swift f"
         #expect(functionLengthFaults(file(70), known: [:]) == [])
         #expect(functionLengthFaults(file(71), known: [:]).count == 1)
         #expect(functionLengthFaults(file(80), known: [key: 80]) == [])

@@ -7,8 +7,10 @@ func hiddenNamesFaults(_ files: [ProjectFile], rules: [ModuleRule]) -> [Fault] {
         !Set(rule.imports + [rule.name]).isDisjoint(with: ["RecordFormat", "Security"])
             && files.contains { $0.target == rule.name }
     }.compactMap { rule in
-        let path = "Sources/\(rule.name)/NamesImport.swift"
-        let isThere = files.contains { $0.path == path && $0.code.contains("@_exported public import Names") }
+        let path = "\(rule.name)/NamesImport.swift"
+        let isThere = files.contains {
+            $0.pathFromTarget == path && $0.code.contains("@_exported public import Names")
+        }
         return isThere
             ? nil : Fault(path: path, line: 0, message: "must re-export Names, as in other modules")
     }
@@ -55,13 +57,14 @@ private let otherKeys: [String: [String]] = [
 
 /// Sets and dictionaries with strings as keys, which take equivalent spellings for one.
 func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
-    let exempt = otherKeys.values.joined().map { "Sources/" + $0 }
+    let exempt = otherKeys.values.joined()
     let declared = /Set<String>|(?:\[String *: |Dictionary<String, )(?<value>[^ ,)]*)/
     let inferred =
         /\b(?:Set\([\w.]+\(|Dictionary\(grouping: [\w.]+, by: )\\\.(?:key\.)?(?:topic|group|groupID|user)\)/
         .wordBoundaryKind(.simple)
     return files.filter { file in
-        modulesWithNames.contains(file.target ?? "") && !exempt.contains { file.path.hasPrefix($0) }
+        modulesWithNames.contains(file.target ?? "")
+            && !exempt.contains { file.pathFromTarget?.hasPrefix($0) == true }
     }.flatMap { file in
         let allowed = file.target == "Coordinators" ? [] : valuesOfSettings
         return file.code.enumerated().compactMap { number, line -> Fault? in
@@ -81,7 +84,7 @@ func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
     @Test("all modules that see names of clients compare strings by their bytes")
     func visible() {
         expectNone(hiddenNamesFaults(Repository.sources, rules: moduleRules))
-        let bare = ProjectFile(path: "Sources/Broker/A.swift", text: "import Names")
+        let bare = ProjectFile(path: "Sources/Node/Broker/A.swift", text: "import Names")
         #expect(hiddenNamesFaults([bare], rules: moduleRules).count == 1)
     }
 
@@ -98,6 +101,7 @@ func stringKeyFaults(_ files: [ProjectFile]) -> [Fault] {
             ("dmq", #"NameSet(all.map(\.topic))"#, 0),
         ])
     func findsKeys(module: String, text: String, count: Int) {
-        #expect(stringKeyFaults([ProjectFile(path: "Sources/\(module)/A.swift", text: text)]).count == count)
+        #expect(
+            stringKeyFaults([ProjectFile(path: "Sources/Node/\(module)/A.swift", text: text)]).count == count)
     }
 }

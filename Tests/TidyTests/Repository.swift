@@ -19,12 +19,15 @@ struct ProjectFile: Sendable {
 
     /// The target that the file belongs to, nil for files outside `Sources` and `Tests`.
     var target: String? {
+        guard let parts = pathFromTarget?.split(separator: "/"), parts.count > 1 else { return nil }
+        return String(parts[0])
+    }
+
+    /// The path from the target's folder on, such as `Base/Release.swift`.
+    var pathFromTarget: String? {
         let parts = path.split(separator: "/")
-        guard parts.count >= 3, parts[0] == "Sources" || parts[0] == "Tests" || parts[0] == "Benchmarks"
-        else {
-            return nil
-        }
-        return String(parts[1])
+        let depths: [Substring?: Int] = ["Sources": 2, "Tests": 1, "Benchmarks": 1]
+        return depths[parts.first].map { parts.dropFirst($0).joined(separator: "/") }
     }
 
     /// Made up, for the tests of the checks themselves.

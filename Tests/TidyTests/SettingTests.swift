@@ -4,7 +4,8 @@ import Testing
 /// The Swift names of settings that are documented as having no effect.
 func idleSettings(_ files: [ProjectFile]) -> Set<String> {
     let entry = /(?:Broker|Topic)Settings\.(?<name>\w+)\.descriptor/
-    let lines = files.filter { $0.path == "Sources/Settings/Table/IdleSettings.swift" }.flatMap(\.lines)
+    let lines = files.filter { $0.path == "Sources/Support/Settings/Table/IdleSettings.swift" }.flatMap(
+        \.lines)
     return Set(lines.compactMap { $0.firstMatch(of: entry).map { String($0.name) } })
 }
 
@@ -12,7 +13,7 @@ func idleSettings(_ files: [ProjectFile]) -> Set<String> {
 func unreadSettingFaults(_ files: [ProjectFile], known: Set<String>) -> [Fault] {
     let declaration = /static let (?<name>\w+) = (?:Broker|Topic)Setting</
     var readWords: Set<String> = []
-    for file in files where !file.path.hasPrefix("Sources/Settings/Table/") {
+    for file in files where !file.path.hasPrefix("Sources/Support/Settings/Table/") {
         for line in file.lines {
             // Strings count, as values are put into them; comments do not.
             let code =
@@ -21,7 +22,7 @@ func unreadSettingFaults(_ files: [ProjectFile], known: Set<String>) -> [Fault] 
         }
     }
     var faults: [Fault] = []
-    for file in files where file.path.hasPrefix("Sources/Settings/Table/") {
+    for file in files where file.path.hasPrefix("Sources/Support/Settings/Table/") {
         for (number, line) in file.code.enumerated() {
             guard line.holds("static let"),
                 let name = line.firstMatch(of: declaration).map({ String($0.name) }),
@@ -56,9 +57,10 @@ func unreadSettingFaults(_ files: [ProjectFile], known: Set<String>) -> [Fault] 
     @Test("a setting that nothing reads is found")
     func findsUnread() {
         let table = ProjectFile(
-            path: "Sources/Settings/Table/A.swift",
+            path: "Sources/Support/Settings/Table/A.swift",
             text: "public static let one = BrokerSetting<Int>(\nstatic let two = TopicSetting<Int>(")
-        let reader = ProjectFile(path: "Sources/Broker/B.swift", text: "settings[BrokerSettings.one] // two")
+        let reader = ProjectFile(
+            path: "Sources/Node/Broker/B.swift", text: "settings[BrokerSettings.one] // two")
         #expect(unreadSettingFaults([table, reader], known: []).map(\.line) == [2])
         #expect(unreadSettingFaults([table, reader], known: ["two"]) == [])
         #expect(unreadSettingFaults([table, reader], known: ["one", "two"]).map(\.line) == [1])

@@ -19,7 +19,7 @@ func commitFaults(_ files: [ProjectFile]) -> [Fault] {
 func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func text(_ path: String) -> String { files.first { $0.path == path }?.text ?? "" }
     func numbers(_ version: Substring) -> [Int] { version.split(separator: ".").compactMap { Int($0) } }
-    let (source, page) = ("Sources/Base/Release.swift", "docs/upgrades.md")
+    let (source, page) = ("Sources/Support/Base/Release.swift", "docs/upgrades.md")
     let current = text(source).firstMatch(of: /version = "([0-9.]+)"/)?.1 ?? ""
     let listed = text(page).matches(of: /(?m)^\| ([0-9.]+) \| `([0-9a-f]+)` \|/)
     let unlisted = recordedCommits(files).subtracting(listed.map(\.2)).sorted().map {
@@ -52,13 +52,13 @@ func versionFaults(_ files: [ProjectFile]) -> [Fault] {
     func findsRepeatedVersions() {
         func faults(_ version: String, recorded: String) -> [String] {
             versionFaults([
-                ProjectFile(path: "Sources/Base/Release.swift", text: "let version = \"\(version)\""),
+                ProjectFile(path: "Sources/Support/Base/Release.swift", text: "let version = \"\(version)\""),
                 ProjectFile(path: "docs/upgrades.md", text: "| 0.9.0 | `abc` | first |"),
                 ProjectFile(path: "SystemTests/Released/\(recorded)/expected.json", text: ""),
             ]).map(\.path)
         }
         #expect(faults("0.10.0", recorded: "abc") == [])
-        #expect(faults("0.9.0", recorded: "abc") == ["Sources/Base/Release.swift"])
+        #expect(faults("0.9.0", recorded: "abc") == ["Sources/Support/Base/Release.swift"])
         #expect(faults("0.10.0", recorded: "def") == ["docs/upgrades.md"])
     }
 }

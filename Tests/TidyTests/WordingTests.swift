@@ -42,7 +42,7 @@ func vagueWords(_ files: [ProjectFile]) -> [Fault] {
     func findsVagueWords() {
         let files = [
             ProjectFile(
-                path: "Sources/Base/A.swift",
+                path: "Sources/Support/Base/A.swift",
                 text: """
                     /// Who waits, and whoever asks. Users who wait. The whole.
                     let nobody = "somebody" // Prints what there is.
@@ -54,7 +54,8 @@ func vagueWords(_ files: [ProjectFile]) -> [Fault] {
         let places: [String] = vagueWords(files).map { "\($0.path):\($0.line)" }
         #expect(
             places == [
-                "Sources/Base/A.swift:1", "Sources/Base/A.swift:1", "Sources/Base/A.swift:2",
+                "Sources/Support/Base/A.swift:1", "Sources/Support/Base/A.swift:1",
+                "Sources/Support/Base/A.swift:2",
                 "Tests/BaseTests/T.swift:1", "docs/a.md:1", "docs/a.md:5",
             ])
     }

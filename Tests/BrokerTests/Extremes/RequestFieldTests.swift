@@ -46,7 +46,7 @@ struct RequestFieldTests {
     private static func requestSchemas() throws -> [Int: MessageSchema] {
         var root = URL(fileURLWithPath: #filePath)
         for _ in 0..<4 { root.deleteLastPathComponent() }
-        let folder = root.path + "/Sources/KafkaProtocol/Schemas/"
+        let folder = root.path + "/Sources/Network/KafkaProtocol/Schemas/"
         var result: [Int: MessageSchema] = [:]
         for name in try FileManager.default.contentsOfDirectory(atPath: folder)
         where name.hasSuffix(".schema") {
